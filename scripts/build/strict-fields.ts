@@ -52,7 +52,7 @@ export function unsafeChanges (released: StrictFields, { level, fields }: Strict
   const messages = new Set(Object.keys(released.fields).map(name => name.split('.')[0]))
   const isLeveled = (definition: string): boolean => {
     const own = Number(definition.split(' ').at(-1))
-    return own > released.level && own <= level
+    return definition.includes('protocol version') || (own > released.level && own <= level)
   }
 
   return [
@@ -83,6 +83,7 @@ function definitionOf (field: protobuf.Field): string {
     `${field.id} ${label}${field.type}`,
     ...['as', 'choices', 'clamp'].flatMap(name => option(name) == null ? [] : `${name} ${option(name)}`),
     ...max == null ? [] : [`max ${max}`],
+    ...option('protocol_version') == null ? [] : [`protocol version ${option('protocol_version')}`],
     `level ${option('level') ?? 1}`
   ].join(', ')
 }

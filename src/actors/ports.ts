@@ -2,6 +2,7 @@
 import type {
   Certificate,
   CertifiedSeal,
+  DescribedSegment,
   Height,
   HeightRange,
   Recovery,
@@ -37,6 +38,12 @@ export interface ShardCatalog {
   authorise(stream: StreamId, genesisBytes?: Uint8Array): Promise<void>
   /** returns the stream's genesis; undefined as long as the catalog doesn't name the stream */
   genesisOf(stream: StreamId): Uint8Array | undefined
+  /** returns the segment that the genesis describes, without decoding it again */
+  firstSegmentOf(stream: StreamId): DescribedSegment | undefined
+  /** returns the error for a removed stream; undefined for any other */
+  whyGone(stream: StreamId): Error | undefined
+  /** returns true if the stream is older than the cluster's last restore, and has had no recovery since */
+  predatesRestore(stream: StreamId): boolean
   /** returns the height at which a node was removed from the cluster; undefined if it wasn't */
   removedAt(peer: string): Height | undefined
   /** returns true for a purged stream, whose shards must not be opened again */

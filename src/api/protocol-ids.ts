@@ -17,10 +17,12 @@ export const PROTOCOLS: readonly string[] = [
   '/catenary/ids/1',
   '/catenary/observe/1',
   '/catenary/open/1',
+  '/catenary/producers/1',
   '/catenary/read/1',
   '/catenary/recover/1',
   '/catenary/redundancy/1',
   '/catenary/replicate/1',
+  '/catenary/replicate/2',
   '/catenary/reserve/1',
   '/catenary/transaction/1'
 ]

@@ -11,7 +11,7 @@ import { TooLargeError } from '../base/errors.js'
 import { DHT_TIMEOUT_MS, Lookup } from './lookup.js'
 import { PacedQueue } from './paced-queue.js'
 import { recordsIn, toBundles } from './tail-bundle.js'
-import { ADDRESSES_MAX, compareTails, signTailRecord } from './tail-record.js'
+import { ADDRESSES_MAX, signTailRecord } from './tail-record.js'
 import type { Clock } from '../base/clock.js'
 import type { Certificate, SegmentId, Signer, StreamId, VerifySignature } from '../chain/index.js'
 import type {
@@ -32,6 +32,7 @@ import type {
   Verdict
 } from './ports.js'
 import type { Tail } from './tail-record.js'
+import type { CachedTail } from './cache.js'
 
 /** interval between a master's announcements of each stream, in ms */
 export const ANNOUNCE_INTERVAL_MS = 30_000
@@ -59,6 +60,8 @@ export interface DirectoryOptions {
   readonly catalog: DirectoryCatalog
   /** returns the shards of this node's own segments */
   readonly shardsOf?: ShardsOf
+  /** returns true if there is a reason to think that an announced segment is no longer open @default never */
+  readonly mayHaveEnded?: (stream: StreamId, tail: Pick<Tail, 'baseHeight'>) => boolean
   readonly news?: News
   readonly content?: ContentDirectory
   readonly cache?: TailCache
@@ -81,7 +84,6 @@ export class Directory {
   readonly #queue: PacedQueue
   /** the last record put into the DHT, by stream */
   readonly #puts = new Map<StreamId, { segment: SegmentId, epoch: number, atMs: number }>()
-  readonly #listeners: Array<(tail: Tail) => void> = []
   /** timestamp of this node's last announcement */
   #issuedAt = 0
 
@@ -121,11 +123,6 @@ export class Directory {
 
   async stop (): Promise<void> {
     await this.#queue.stop()
-  }
-
-  /** Calls the listener with every newer tail of another node's stream. It must not block. */
-  onTail (listener: (tail: Tail) => void): void {
-    this.#listeners.push(listener)
   }
 
   /**
@@ -226,11 +223,11 @@ export class Directory {
 
   /**
    * Returns the last announced master of a stream's open segment; undefined if there is none, or if the announcement is
-   * too old, or its master has left the cluster.
+   * too old, or its master has left the cluster, or its segment seems to have ended.
    */
   masterOf (stream: StreamId): PeerAddresses | undefined {
     const tail = this.cache.tailOf(stream)
-    if (tail == null || !this.#isCurrent(tail)) {
+    if (tail == null || !this.#isCurrent(stream, tail)) {
       return undefined
     }
 
@@ -267,7 +264,7 @@ export class Directory {
   ): Promise<LookupAnswer> {
     const stream = this.#streamOf(request.key)
     const known = stream == null ? undefined : this.cache.tailOf(stream)
-    if (!fresh && known != null && this.#isCurrent(known)) {
+    if (!fresh && known != null && this.#isCurrent(stream!, known)) {
       const answer = this.local(request)
       if (answer != null && hasAll(answer, request) && !this.#isOutdated(answer)) {
         return answer
@@ -325,11 +322,6 @@ export class Directory {
 
     for (const { peerId, addresses } of tail.shards) {
       this.#addresses.learn(peerId, addresses)
-    }
-    if (tail.master !== this.self && (before == null || compareTails(tail, before) > 0)) {
-      this.#listeners.forEach(listener => {
-        listener(tail)
-      })
     }
   }
 
@@ -401,6 +393,7 @@ export class Directory {
     const open = infoOf(tail)
     const asked = 'segment' in key ? this.cache.segment(key.segment) : undefined
     const listed = fromNumber == null ? [asked ?? open] : this.cache.segmentsOf(tail.stream, fromNumber, limit)
+    const hasEnded = tail.locked || this.#options.mayHaveEnded?.(tail.stream, tail) === true
     const holders = new Set([open, ...listed].flatMap(segment => segment.shards.map(shard => shard.peerId)))
 
     return this.#completed({
@@ -409,7 +402,7 @@ export class Directory {
       genesisBytes: new Uint8Array(0),
       segments: listed.slice(0, limit),
       tail: open,
-      master: tail.locked ? undefined : { peerId: tail.master, addresses: this.addressesOf(tail.master) },
+      master: hasEnded ? undefined : { peerId: tail.master, addresses: this.addressesOf(tail.master) },
       epoch: tail.epoch,
       locked: tail.locked,
       peers: [...holders].map(peerId => ({ peerId, addresses: this.addressesOf(peerId) }))
@@ -434,8 +427,11 @@ export class Directory {
   }
 
   /** A cell is removed seconds after its streams have moved, so its last announcements are still fresh then. */
-  #isCurrent ({ heardAtMs, master }: { readonly heardAtMs: number, readonly master: string }): boolean {
-    return this.#isFresh(heardAtMs) && this.#options.catalog.isMember(master) !== false
+  #isCurrent (stream: StreamId, tail: CachedTail): boolean {
+    const { catalog, mayHaveEnded } = this.#options
+
+    return this.#isFresh(tail.heardAtMs) && catalog.isMember(tail.master) !== false &&
+      mayHaveEnded?.(stream, tail) !== true
   }
 
   #isFresh (heardAtMs: number): boolean {

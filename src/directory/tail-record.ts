@@ -62,10 +62,7 @@ export interface Tail {
   readonly issuedAt: Timestamp
   /** true if the segment's seal has locked the stream */
   readonly locked: boolean
-  /**
-   * number of the first segment that is kept: holders of earlier ones then look for the seal that trimmed them @default
-   * 0
-   */
+  /** number of the first segment that is kept. Only nodes of Catenary 0.3 use it, to learn of trims @default 0 */
   readonly keptFrom?: number
 }
 

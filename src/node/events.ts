@@ -4,9 +4,18 @@ import type { Member } from '../base/members.js'
 import type { SegmentId, StreamId } from '../chain/index.js'
 import type { CatalogEvents } from '../cluster/catalog.js'
 import type { ShardRecord } from '../storage/segment-store.js'
+import type { StreamHeadsEvents } from '../actors/sealed/stream-heads.js'
+import type { HeadClaimsEvents } from '../actors/sealed/head-claims.js'
 
 /** Everything that a node's components tell one another without knowing who listens. */
-export interface NodeEvents extends Omit<ShardManagerEvents, keyof CatalogEvents>, CatalogEvents, SegmentFilterEvents {
+export interface NodeEvents
+  extends
+    Omit<ShardManagerEvents, keyof CatalogEvents>,
+    CatalogEvents,
+    SegmentFilterEvents,
+    StreamHeadsEvents,
+    HeadClaimsEvents
+{
   /** a segment failed verification and isn't served any longer */
   'shard:quarantined': ShardRecord
   /** this node no longer has a segment */

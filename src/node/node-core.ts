@@ -118,7 +118,6 @@ const SERVICES: ReadonlyArray<(runtime: NodeRuntime) => Service> = [
     }
   }),
   ({ services: { observe } }) => observe,
-  ({ finder }) => finder,
   ({ catalog }) => ({
     name: 'catalog',
     start: () => {
@@ -246,14 +245,13 @@ export class NodeCore<C = unknown> {
     if (!this.#hasStarted) {
       return ['it is starting, or stopping']
     }
-    const { catalogStream, clock, finder, generations, repairer, shards, takeover } = this.#runtime
+    const { catalogStream, clock, reconciler, generations, repairer, shards, takeover } = this.#runtime
     if (!catalogStream.isRead) {
       // the next readiness check tries again
       await unlessAborted(catalogStream.catchUp(), clock.timeout(READ_TIMEOUT_MS)).catch(() => {})
     }
     const { soon } = repairer.missing
-    const unrestored = finder.countUnrestored()
-    const unsure = finder.unsure - unrestored
+    const { unchecked, unrestored } = reconciler.countUnsure()
     const { failedShards, unopened } = shards
 
     return [
@@ -266,7 +264,7 @@ export class NodeCore<C = unknown> {
         ]
         : [],
       ...unrestored > 0 ? [`waiting for \`catenary restore\` of ${formatCount(unrestored, 'stream')}`] : [],
-      ...unsure > 0 ? [`it is still checking ${formatCount(unsure, 'stream')} for missing segments`] : [],
+      ...unchecked > 0 ? [`it is still checking ${formatCount(unchecked, 'stream')} for missing segments`] : [],
       ...soon > 0 ? [`${formatCount(soon, 'segment is', 'segments are')} still to be copied here`] : [],
       ...takeover.unready
     ].map(reason => this.withNames(reason))

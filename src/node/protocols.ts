@@ -29,6 +29,7 @@ import type { HostPorts } from './node-parts.js'
 import type { FeatureList } from './feature-list.js'
 import type { ClusterLevel } from '../base/level.js'
 import type { ProducersService } from '../protocols/producers/calls.js'
+import type { ClaimExchange } from '../protocols/replicate/service.js'
 
 export interface ProtocolsOptions {
   /** peer id of this node */
@@ -44,6 +45,7 @@ export interface ProtocolsOptions {
   readonly host: HostPorts
   readonly network: Network
   readonly traffic: ShardTraffic
+  readonly claims: ClaimExchange
   readonly shards: { readonly count: number, isSharedWith(peer: string): boolean }
   readonly admission: Admission
   readonly clusterLevel: ClusterLevel
@@ -91,6 +93,7 @@ export function createHub (options: ProtocolsOptions): ReplicateHub {
     members,
     network,
     service: traffic,
+    claims: options.claims,
     shards,
     pressure: options.admission.pressure,
     clock,

@@ -4,7 +4,6 @@
  */
 import { Access } from '../access/access.js'
 import { DirectoryActor } from '../actors/directory-actor.js'
-import { MissingSegmentFinder } from '../actors/maintenance/missing-segment-finder.js'
 import { ForkWatch } from '../actors/shard/fork-watch.js'
 import { CatalogActor } from '../cluster/catalog.js'
 import { MemberSync } from '../cluster/membership.js'
@@ -27,7 +26,6 @@ import { EvictedProducers } from './services/evicted-producers.js'
 import { NodeAppendService } from './services/append-service.js'
 import { NodeDirectoryService } from './services/directory-service.js'
 import { findMaster } from './services/find-master.js'
-import { learnTrims } from './services/learn-trims.js'
 import { NodeObserveService } from './services/observe-service.js'
 import { NodeReadService } from './services/read-service.js'
 import { NodeRecoverService } from './services/recover-service.js'
@@ -82,7 +80,6 @@ export class NodeRuntime extends ShardRuntime {
   readonly hub: ReplicateHub
   readonly peers: NodePeers
   readonly certificateVerifier: ForkWatch
-  readonly finder: MissingSegmentFinder
 
   readonly catalog: CatalogActor
   readonly catalogStream: CatalogStream
@@ -135,7 +132,6 @@ export class NodeRuntime extends ShardRuntime {
     this.hub = createHub(this)
     this.peers = networkPeers(this)
     this.certificateVerifier = new ForkWatch(this)
-    this.finder = new MissingSegmentFinder(this)
 
     this.catalogStream = new CatalogStream(this)
     this.catchUpGate = new CatchUpGate(this)
@@ -180,7 +176,4 @@ export class NodeRuntime extends ShardRuntime {
   /** Finds a stream's master on behalf of a peer that wants to write. Rejects if the stream is unknown. */
   readonly findMaster = async (stream: StreamId, peer: string): Promise<PeerAddresses | undefined> =>
     await findMaster(stream, peer, this)
-
-  /** Finds out where a stream begins now, if the stream has moved to other nodes. */
-  readonly learnTrims = async (stream: StreamId): Promise<boolean> => await learnTrims(stream, this)
 }

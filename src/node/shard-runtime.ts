@@ -28,6 +28,10 @@ import { checkingSeals } from '../chain/index.js'
 import { Placement } from '../placement/placement.js'
 import { withDefaults } from './start/options.js'
 import { FeatureList } from './feature-list.js'
+import { StreamHeads } from '../actors/sealed/stream-heads.js'
+import { HeadClaims } from '../actors/sealed/head-claims.js'
+import { StreamReconciler } from '../actors/maintenance/stream-reconciler.js'
+import { HeadPoller } from '../actors/maintenance/head-poller.js'
 import type { SealVoterOptions } from '../actors/lifecycle/seal-voter.js'
 import type { StorageQuota } from '../actors/lifecycle/stream-accounts.js'
 import type { CertificateVerifier, ShardCatalog, ShardPeers, MaintenanceOptions } from '../actors/ports.js'
@@ -39,6 +43,7 @@ import type { Signer, StreamId, VerifySignature } from '../chain/index.js'
 import type { Storage } from '../storage/segment-store.js'
 import type { NodeEvents } from './events.js'
 import type { RuntimeOptions } from './start/options.js'
+import type { StreamReconcilerOptions } from '../actors/maintenance/stream-reconciler.js'
 
 export interface ShardParts {
   readonly storage: Storage
@@ -58,7 +63,7 @@ export abstract class ShardRuntime {
   abstract readonly peers: ShardPeers
   abstract readonly certificateVerifier: CertificateVerifier
   abstract readonly catalog: ShardCatalog
-  abstract readonly catalogStream: SealVoterOptions['catalogStream']
+  abstract readonly catalogStream: SealVoterOptions['catalogStream'] & StreamReconcilerOptions['catalogStream']
   abstract readonly access: SealVoterOptions['access']
   abstract readonly quota: StorageQuota | undefined
   /** the catalog, whose shard is opened first */
@@ -87,6 +92,8 @@ export abstract class ShardRuntime {
   readonly sealedSegments: SealedSegments
   readonly offers: SegmentOffers
   readonly sealHistory: SealHistory
+  readonly heads: StreamHeads
+  readonly claims: HeadClaims
   readonly scrubber: Scrubber
   readonly placement: Placement
   readonly sealVoter: SealVoter
@@ -95,6 +102,7 @@ export abstract class ShardRuntime {
   readonly openResender: OpenResender
   readonly traffic: ShardTraffic
   readonly repairer: Repairer
+  readonly reconciler: StreamReconciler
   readonly recoveryFollower: RecoveryFollower
   readonly shardReplacer: ShardReplacer
   readonly trimmer: Trimmer
@@ -132,6 +140,8 @@ export abstract class ShardRuntime {
     this.sealedSegments = new SealedSegments(this)
     this.offers = new SegmentOffers(this)
     this.sealHistory = new SealHistory(this)
+    this.heads = new StreamHeads(this)
+    this.claims = new HeadClaims(this)
     this.scrubber = new Scrubber(this)
     this.placement = new Placement(this)
     this.sealVoter = new SealVoter(this)
@@ -140,12 +150,15 @@ export abstract class ShardRuntime {
     this.openResender = new OpenResender(this)
     this.traffic = new ShardTraffic(this)
     this.repairer = new Repairer(this)
+    this.reconciler = new StreamReconciler(this)
     this.recoveryFollower = new RecoveryFollower(this)
     this.shardReplacer = new ShardReplacer(this)
     this.trimmer = new Trimmer(this)
     this.eraser = new Eraser(this)
     this.#jobs = [
       this.repairer,
+      this.reconciler,
+      new HeadPoller(this),
       this.recoveryFollower,
       this.shardReplacer,
       this.scrubber,

@@ -25,7 +25,6 @@ describe('surplus copies of segments', () => {
     stream = await world.createStream('orders', 3)
     await world.fill(stream, 0, nodes.slice(0, 3))
     segment = world.segment(stream, 0)
-    nodes[3].finder.add(stream)
     world.drain(nodes[2], true)
     await eventually('the fourth node has a copy', () => nodes[3].state(segment) === 'sealed')
   })
@@ -86,7 +85,6 @@ describe('surplus copies of segments', () => {
 
   it('are deleted though the disk never removes the files of another one', async () => {
     await world.fill(stream, 1, nodes.slice(0, 2))
-    nodes[3].finder.add(stream)
     const other = world.segment(stream, 1)
     await eventually('the fourth node has a copy of that, too', () => nodes[3].state(other) === 'sealed')
     const { storage, runtime: { sealedSegments } } = nodes[3]

@@ -1,12 +1,11 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { expect } from 'chai'
 import { waitUntilPropagated, Roll } from '../../src/actors/lifecycle/roll.js'
-import { StorageError, StreamRemovedError, TrimmedError } from '../../src/base/errors.js'
+import { StreamRemovedError, TrimmedError } from '../../src/base/errors.js'
 import { parseFrame } from '../../src/chain/index.js'
 import { shardsOf, SignedStream } from '../chain/signed-stream.js'
 import { ManualClock } from '../manual-clock.js'
 import { memoryLog, noPeers } from './fixtures.js'
-import { holdersOf } from '../../src/placement/holders.js'
 import type { Descriptor, Shard } from '../../src/chain/index.js'
 import type { SegmentStore, Storage } from '../../src/storage/segment-store.js'
 import type { SegmentOwner } from '../../src/actors/shard/segment-owner.js'
@@ -104,14 +103,13 @@ describe('an Open of the next segment', () => {
       storage: { incarnation: own?.shard.incarnation ?? 'unrelated' } as unknown as Storage,
       self: own?.shard.peerId ?? 'another node',
       peers: { ...noPeers, ...peers },
-      segments: { holdersOf },
+      heads: { advance: async () => {}, lock: () => {} },
       clock,
       log: memoryLog()
     }, {
       signal: new AbortController().signal,
       open: own?.open ?? (async () => {}),
       isOver: () => false,
-      onLocked: () => {},
       onSealed: () => {},
       background: () => {}
     })
@@ -171,37 +169,5 @@ describe('an Open of the next segment', () => {
     })
 
     expect(asked).to.equal(1)
-  })
-
-  it('is also sent to a node that must store the sealed one, since that had too few shards', async () => {
-    const members = shardsOf([0, 1, 2, 3])
-    const told: string[] = []
-    await rollTo(
-      [0, 1],
-      {
-        cells: () => members,
-        open: async peer => {
-          told.push(peer)
-        }
-      },
-      { shards: members.slice(0, 2) }
-    )
-
-    expect(told).to.have.length(3)
-    expect(told).to.include.members(members.slice(0, 2).map(({ peerId }) => peerId))
-  })
-  it("is repeated while a node's disk cannot save that it must store the sealed one", async () => {
-    const members = shardsOf([0, 1, 2])
-    const answers = [new StorageError('no space left'), new StorageError('no space left')]
-    const told: string[] = []
-    const open = async (peer: string): Promise<void> => {
-      told.push(peer)
-      if (peer === members[2]!.peerId && answers.length > 0) {
-        throw answers.pop()!
-      }
-    }
-    await rollTo([0, 1], { cells: () => members, open, isUp: () => true }, { shards: members.slice(0, 2) })
-
-    expect(told.filter(peer => peer === members[2]!.peerId)).to.have.length(3)
   })
 })

@@ -264,8 +264,7 @@ describe('a shard manager', () => {
       ...runtime,
       access: openAccess(),
       addressesOf: () => [],
-      learnTrims: async () => {},
-      catchUpGate: { pending: () => undefined, passed: async () => {} },
+      catchUpGate: { pending: () => undefined, passed: async () => {}, confirmHead: async () => {} },
       catalog: { isNamed: () => true },
       catalogStream: { isRead: false, catchUp: async () => {} }
     })

@@ -1,7 +1,6 @@
 /** Nodes without sockets and disks: their shards over storages in memory, messages by call. */
-import { MissingSegmentFinder } from '../../src/actors/maintenance/missing-segment-finder.js'
 import { attestSegments } from '../../src/actors/sealed/attest.js'
-import { BlockKind, encodeGenesis, framesOf, hashToId, streamIdOf } from '../../src/chain/index.js'
+import { BlockKind, decodeGenesis, encodeGenesis, framesOf, hashToId, streamIdOf } from '../../src/chain/index.js'
 import { CatenaryError, StreamNotFoundError, UnknownSegmentError } from '../../src/base/errors.js'
 import { NodeDirectoryService } from '../../src/node/services/directory-service.js'
 import { MemoryStorage } from '../storage/memory-storage.js'
@@ -14,13 +13,22 @@ import { signRequest } from '../../src/protocols/admin/stream-request.js'
 import type { Clock } from '../../src/base/clock.js'
 import type { SegmentOwner } from '../../src/actors/shard/segment-owner.js'
 import type { ShardPeers } from '../../src/actors/ports.js'
-import type { Certificate, Descriptor, SegmentId, Settings, Statement, StreamId } from '../../src/chain/index.js'
+import type {
+  Certificate,
+  CertifiedSeal,
+  Descriptor,
+  SegmentId,
+  Settings,
+  Statement,
+  StreamId
+} from '../../src/chain/index.js'
 import type { PlacementMember } from '../../src/placement/holders.js'
 import type { CopyEvent } from '../../src/protocols/copy/service.js'
 import type { LookupAnswer, LookupRequest } from '../../src/protocols/directory/service.js'
-import type { ReplicateMessage } from '../../src/protocols/replicate/service.js'
+import type { HeadClaimPage, ReplicateMessage } from '../../src/protocols/replicate/service.js'
 import type { InboundMessage } from '../../src/replication/types.js'
 import type { MemoryStorageOptions } from '../storage/memory-storage.js'
+import type { NamedStream } from '../../src/cluster/state/named-stream.js'
 
 const HEARTBEAT_MS = 100
 export const SEGMENT_BYTES = 64 * 1024
@@ -36,8 +44,6 @@ export interface WorldOptions extends MemoryStorageOptions {
   readonly clock?: Clock
   /** the same for one node, by its index */
   readonly clockOf?: (index: number) => Clock
-  /** what the nodes' finder waits by @default `patientClock` */
-  readonly finderClock?: Clock
 }
 
 export class WorldNode {
@@ -47,7 +53,6 @@ export class WorldNode {
   readonly peerId: string
   storage!: MemoryStorage
   runtime!: TestRuntime
-  finder!: MissingSegmentFinder
   isUp = false
   /** as the catalog would say */
   isDraining = false
@@ -86,25 +91,12 @@ export class WorldNode {
       maintenance: world.options,
       nodeOptions: { scrubPeriodMs: 0, lowerEpochs, ...world.options }
     })
-    const { self, segments, peers, certificateVerifier, sealHistory, shards, repairer, events } = this.runtime
-    this.finder = new MissingSegmentFinder({
-      self,
-      segments,
-      peers,
-      certificateVerifier,
-      sealHistory,
-      shards,
-      repairer,
-      events,
-      log,
-      catalog: { predatesRestore: () => false, whyGone: () => undefined },
-      catalogStream: { isRead: false },
-      clock: world.options.finderClock ?? patientClock
-    })
     await this.runtime.startShards()
-    this.finder.start()
+    world.geneses.forEach(genesisBytes => this.name(genesisBytes))
     this.isUp = true
     for (const other of world.nodes.filter(node => node !== this && node.isUp)) {
+      this.runtime.claims.begin(other.peerId)
+      other.runtime.claims.begin(peerId)
       this.runtime.traffic.onUp(other.peerId, other.#startId, other.storage.incarnation)
       other.runtime.traffic.onUp(peerId, this.#startId, this.storage.incarnation)
     }
@@ -117,9 +109,9 @@ export class WorldNode {
     }
     this.isUp = false
     this.world.nodes.filter(node => node.isUp).forEach(node => {
+      node.runtime.claims.end(this.peerId)
       node.runtime.traffic.onDown(this.peerId)
     })
-    await this.finder.stop()
     await this.runtime.stopShards()
     this.storage = await (losesPower ? this.storage.crash() : this.storage.reopen())
   }
@@ -131,9 +123,22 @@ export class WorldNode {
     this.storage = await MemoryStorage.make({ roomBytes: ROOM_BYTES, ...this.world.options })
   }
 
+  /** Tells the node of a stream, as its catalog would. */
+  name (genesisBytes: Uint8Array): void {
+    const { events } = this.runtime
+    events.emit(
+      'stream:named',
+      { stream: streamIdOf(genesisBytes), genesisBytes, genesis: decodeGenesis(genesisBytes) } as NamedStream
+    )
+  }
+
   beat (): void {
     this.world.nodes.filter(node => node !== this && node.isUp).forEach(node => {
       node.runtime.traffic.onHeartbeat(this.peerId, this.#startId, 0)
+      const page = this.runtime.claims.next(node.peerId)
+      if (page != null) {
+        node.runtime.claims.receive(this.peerId, this.world.claimLies.get(this.peerId)?.(page) ?? page)
+      }
     })
   }
 
@@ -206,7 +211,10 @@ export class WorldNode {
       release: async (peer, key) => {
         await at(peer).runtime.traffic.release(key)
       },
-      seals: async (peer, { stream, from, limit }) => await at(peer).runtime.sealHistory.list(stream, from, limit),
+      seals: async (peer, { stream, from, limit }) => {
+        const seals = await at(peer).runtime.sealHistory.list(stream, from, limit)
+        return await world.sealLies.get(peer)?.(seals) ?? seals
+      },
       lookup: async (peer, request) => await world.lookedUp(peer, request),
       copy: (peer, segment, from, signal) =>
         world.copied(peer, at(peer).runtime.traffic.copy({ segment, from }, peerId, signal))
@@ -220,8 +228,10 @@ export class ShardWorld {
   readonly geneses = new Map<StreamId, Uint8Array>()
   /** what a node's copies are turned into on the way, by peer id: how it lies */
   readonly lies = new Map<string, (event: CopyEvent) => CopyEvent>()
-  /** what a node's lists of segments are turned into on the way, by peer id */
-  readonly listLies = new Map<string, (answer: LookupAnswer) => LookupAnswer>()
+  /** what a node's claims are turned into on the way, by peer id */
+  readonly claimLies = new Map<string, (page: HeadClaimPage) => HeadClaimPage>()
+  /** what a node's seals are turned into on the way, by peer id */
+  readonly sealLies = new Map<string, (seals: CertifiedSeal[]) => CertifiedSeal[] | Promise<CertifiedSeal[]>>()
   /** what a node's statements are turned into on the way, by peer id */
   readonly statementLies = new Map<string, (statement: Statement) => Statement>()
   /** peer ids of the nodes that the catalog lists as removed */
@@ -279,7 +289,6 @@ export class ShardWorld {
       node.isUp = false
     }
     await Promise.all(this.nodes.map(async node => {
-      await node.finder.stop()
       await node.runtime.stopShards()
       await node.storage.close()
     }))
@@ -329,6 +338,7 @@ export class ShardWorld {
         })
       })
     )
+    this.nodes.filter(({ isUp }) => isUp).forEach(node => node.name(genesisBytes))
 
     return stream
   }
@@ -402,13 +412,13 @@ export class ShardWorld {
 
   /** Returns a node's answer about a stream, as `directory/1` would. */
   async lookedUp (peer: string, request: LookupRequest): Promise<LookupAnswer> {
-    const lie = this.listLies.get(peer) ?? (answer => answer)
-    const { runtime: { shards, segments, sealHistory, storage } } = this.nodes.find(node =>
+    const { runtime: { shards, heads, segments, sealHistory, storage } } = this.nodes.find(node =>
       node.peerId === peer && node.isUp
     )!
     const service = new NodeDirectoryService({
       cluster: hashToId(new Uint8Array(32)),
       shards,
+      heads,
       segments,
       storage,
       sealHistory,
@@ -420,7 +430,6 @@ export class ShardWorld {
         archivedBelow: () => 0,
         listsOf: () => undefined,
         predatesRestore: () => false,
-        isLockOrdered: () => false,
         removedAt: () => undefined
       },
       members: {
@@ -428,7 +437,7 @@ export class ShardWorld {
         cells: () => this.members.map(member => ({ ...member, addresses: [] })),
         asOf: this.membersAsOf
       },
-      self: '',
+      self: peer,
       peers: { isUp: () => true },
       addressesOf: () => [],
       catalogStream: { catchUp: async () => {} },
@@ -442,7 +451,7 @@ export class ShardWorld {
       }
     })
 
-    return lie(await service.lookup(request, 'another node'))
+    return await service.lookup(request, 'another node')
   }
 
   async *copied (peer: string, events: AsyncIterable<CopyEvent>): AsyncIterable<CopyEvent> {

@@ -1,5 +1,6 @@
 /** A node's shards with ports of a test in place of the network and the catalog. */
 import { ShardRuntime } from '../../src/node/shard-runtime.js'
+import { firstSegment } from '../../src/chain/index.js'
 import type { CertificateVerifier, ShardCatalog, ShardPeers } from '../../src/actors/ports.js'
 import type { StreamId } from '../../src/chain/index.js'
 import type { ShardParts } from '../../src/node/shard-runtime.js'
@@ -15,7 +16,7 @@ export class TestRuntime extends ShardRuntime {
   readonly peers: ShardPeers
   readonly catalog: ShardCatalog
   readonly certificateVerifier: CertificateVerifier
-  readonly catalogStream = { catchUp: async (): Promise<void> => {} }
+  readonly catalogStream = { catchUp: async (): Promise<void> => {}, isRead: false }
   readonly access = { may: (): boolean => true }
   readonly quota = undefined
   readonly cluster: StreamId | undefined
@@ -28,6 +29,12 @@ export class TestRuntime extends ShardRuntime {
     this.catalog = {
       authorise: async () => {},
       genesisOf: () => undefined,
+      firstSegmentOf: stream => {
+        const genesisBytes = this.catalog.genesisOf(stream)
+        return genesisBytes && firstSegment(genesisBytes)
+      },
+      whyGone: () => undefined,
+      predatesRestore: () => false,
       isPurged: () => false,
       removedAt: () => undefined,
       isBeforeReturn: () => false,

@@ -222,7 +222,6 @@ describe('expired data', () => {
     await eventually('it is removed everywhere', () => nodes.every(node => files(node)[0] === 2))
     await nodes[2]!.wipe()
     await nodes[2]!.start()
-    nodes[2]!.finder.add(stream)
     await eventually('the node has what is kept', () => nodes[2]!.state(world.segment(stream, 2)) === 'sealed')
 
     expect(files(nodes[2]!)[0]).to.equal(2)

@@ -32,6 +32,7 @@ describe('the strict messages', () => {
       'A.plain': '3 bool, level 1',
       'A.leveled': '4 B, level 2',
       'A.beyond': '5 bool, level 3',
+      'A.negotiated': '6 bool, protocol version 2, level 1',
       'B.inner': '1 bool, level 1'
     }
 

@@ -17,7 +17,7 @@ import { RECOVER } from '../../src/protocols/recover/calls.js'
 import { TRANSACTION } from '../../src/features/transactions/protocol/calls.js'
 import { OPEN } from '../../src/protocols/open/calls.js'
 import { READ } from '../../src/protocols/read/calls.js'
-import { REPLICATE_PROTOCOL } from '../../src/protocols/replicate/codec.js'
+import { OLDER_REPLICATE_PROTOCOL, REPLICATE_PROTOCOL } from '../../src/protocols/replicate/codec.js'
 import { RESERVE } from '../../src/protocols/reserve/calls.js'
 import { FIND } from '../../src/protocols/find/calls.js'
 import { ARCHIVE } from '../../src/features/archive/protocol/calls.js'
@@ -25,6 +25,7 @@ import { COMPACTION } from '../../src/features/tables/protocol/calls.js'
 import { COPIES } from '../../src/features/pipelines/protocol/calls.js'
 import { IDS } from '../../src/features/ids/protocol/calls.js'
 import { REDUNDANCY } from '../../src/features/redundancy/protocol/calls.js'
+import { PRODUCERS } from '../../src/protocols/producers/calls.js'
 
 const run = promisify(execFile)
 const MAIN = fileURLToPath(new URL('../../src/bin/catenary.js', import.meta.url))
@@ -61,9 +62,11 @@ describe('what is quick to start', () => {
       IDS.protocol,
       OBSERVE.protocol,
       OPEN.protocol,
+      PRODUCERS.protocol,
       READ.protocol,
       RECOVER.protocol,
       REDUNDANCY.protocol,
+      OLDER_REPLICATE_PROTOCOL,
       REPLICATE_PROTOCOL,
       RESERVE.protocol,
       TRANSACTION.protocol

@@ -87,7 +87,7 @@ export interface VirtualOptions extends Omit<VirtualNodeOptions, 'roomBytes'> {
 /** The simulated machines, whose nodes have the defaults of real nodes. */
 class Machines extends CalmCluster {
   readonly bucket = new SimBucket(this)
-  gossipLoss: number
+  readonly gossipLoss: number
   /** the options that `startNode` has given to single nodes */
   readonly ownOptions = new Map<SimMachine, VirtualNodeOptions>()
   readonly time: VirtualTime

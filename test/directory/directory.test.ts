@@ -185,10 +185,13 @@ describe('the directory', () => {
   it("lets the node's other work run between the records of a message", async () => {
     const records = await Promise.all([1, 2].map(async () => await record(firstTail([other, self]), [other])))
     const events: string[] = []
-    directory.onTail(() => {
+    const learn = directory.learn.bind(directory)
+    directory.learn = async bytes => {
+      const standing = await learn(bytes)
       events.push('record')
       clock.defer(() => events.push('other work'))
-    })
+      return standing
+    }
     await news.hear(...records)
 
     expect(events).to.deep.equal(['record', 'other work', 'record'])
@@ -315,15 +318,10 @@ describe('the directory', () => {
 
   it('learns the masters of streams and their addresses from gossip', async () => {
     const tail = firstTail([other, third])
-    const told: string[] = []
-    directory.onTail(({ stream }) => {
-      told.push(stream)
-    })
     expect(await news.hear(await record(tail, [other]))).to.equal('accept')
 
     expect(directory.masterOf(tail.stream)).to.deep.equal({ peerId: other.peerId, addresses: other.shard.addresses })
     expect(directory.addressesOf(third.peerId)).to.deep.equal(third.shard.addresses)
-    expect(told).to.deep.equal([tail.stream])
   })
 
   it('rejects forged records, and ignores old ones and those of unknown nodes', async () => {

@@ -1,5 +1,4 @@
 import { expect } from 'chai'
-import { FIND_EVERY_MS } from '../../src/actors/maintenance/missing-segment-finder.js'
 import { NO_METER } from '../../src/base/meter.js'
 import { toText } from '../../src/chain/index.js'
 import { ShardRuntime } from '../../src/node/shard-runtime.js'
@@ -53,7 +52,7 @@ const ACTIONS: Record<string, (filled: FilledCluster) => Promise<unknown>> = {
   },
   'a status': async ({ client }) => await Promise.all([client.status(), client.countCopies()]),
   'an idle minute': async ({ cluster }) => await cluster.sleep(60_000),
-  'the search for missing segments': async ({ cluster }) => await cluster.sleep(FIND_EVERY_MS),
+  'ten idle minutes': async ({ cluster }) => await cluster.sleep(10 * 60_000),
   'a seal': async ({ cluster, stream }) => {
     await stream.alter({ segmentBytes: 2 * SEGMENT_BYTES })
     await cluster.sleep(60_000)

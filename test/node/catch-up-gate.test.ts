@@ -27,7 +27,12 @@ describe('the gate before data that may have been erased', () => {
     }
     const nowMicros = clock.nowMicros.bind(clock)
     const machineClock = Object.assign(clock, { nowMicros: () => nowMicros() + 1000 * wallAheadMs })
-    gate = new CatchUpGate({ catalogStream, pressure: { onSample }, machineClock })
+    gate = new CatchUpGate({
+      catalogStream,
+      heads: { confirm: async () => true },
+      pressure: { onSample },
+      machineClock
+    })
     gate.start()
     sample()
   })

@@ -24,10 +24,10 @@ describe('a node that gets a lookup for a stream without a shard on it', () => {
   let committed: NamedStream[]
   let catchUps: number
   let service: NodeDirectoryService
-  let startedAt: number
+  let isAtGenesis: boolean
 
   beforeEach(() => {
-    startedAt = systemClock.nowMicros()
+    isAtGenesis = true
     named = []
     committed = []
     catchUps = 0
@@ -38,7 +38,6 @@ describe('a node that gets a lookup for a stream without a shard on it', () => {
       archivedBelow: () => 0,
       listsOf: () => undefined,
       predatesRestore: () => false,
-      isLockOrdered: () => false,
       removedAt: () => undefined
     }
     const catchUp = async (): Promise<void> => {
@@ -49,6 +48,7 @@ describe('a node that gets a lookup for a stream without a shard on it', () => {
       cluster: hashToId(new Uint8Array(32)),
       access: { check: async () => {} },
       shards: { owner: () => undefined } as unknown as ShardManager,
+      heads: { isLocked: () => false, isAtGenesis: () => isAtGenesis },
       storage: { storedBytes: () => undefined },
       segments: { has: () => false, get: () => undefined } as unknown as SegmentList,
       sealHistory: { list: async () => [], between: async () => [], archived: async () => undefined },
@@ -84,14 +84,17 @@ describe('a node that gets a lookup for a stream without a shard on it', () => {
     expect(catchUps).to.equal(0)
   })
 
-  it('describes a new partition from its genesis, unless the partition is older than this run of the node', async () => {
+  it('describes a new partition from its genesis, unless it may have another segment or master', async () => {
     const descriptor = { ...firstDescriptor, settings: { ...firstDescriptor.settings, partitions: 2 } }
     const createdAt = (micros: number): NamedStream =>
       ({ ...ORDERS, genesis: { descriptor, createdAt: micros } }) as unknown as NamedStream
 
     named = committed = [createdAt(systemClock.nowMicros() + 1_000)]
     expect(await failure({ stream: ORDERS.stream })).to.equal(undefined)
-    named = committed = [createdAt(startedAt - 1_000_000)]
+    isAtGenesis = false
+    expect(await failure({ stream: ORDERS.stream })).to.be.instanceOf(StreamUnavailableError)
+    isAtGenesis = true
+    named = committed = [createdAt(systemClock.nowMicros() - 61_000_000)]
     expect(await failure({ stream: ORDERS.stream })).to.be.instanceOf(StreamUnavailableError)
   })
 
@@ -117,19 +120,27 @@ describe('a node that gets a lookup for a stream without a shard on it', () => {
 
 describe('a node that has copied only the first segment of a stream from removed nodes', () => {
   const shard = (peerId: string): object => ({ peerId, incarnation: '', zone: '' })
-  const first = { segment: hashToId(new Uint8Array(32)), number: 0, shards: [shard('old')], replication: 1 }
+  const first = {
+    segment: hashToId(new Uint8Array(32)),
+    number: 0,
+    baseHeight: 0,
+    shards: [shard('old')],
+    replication: 1
+  }
 
   for (
     const [what, announced] of [
-      ['has a later segment', { tail: { number: 1 }, locked: false, peers: [] }],
-      ['was locked', { tail: { number: 0 }, locked: true, peers: [] }]
+      ['has a later segment', { tail: { number: 1, baseHeight: 9 }, locked: false, peers: [] }],
+      ['was locked', { tail: { number: 0, baseHeight: 0 }, locked: true, peers: [] }]
     ] as const
   ) {
     it(`lists that segment as sealed and on members, if the stream ${what}`, async () => {
       const service = new NodeDirectoryService({
         clock: systemClock,
         access: { check: async () => {} },
-        shards: { findTrimmed: async () => undefined, isLocked: () => false, owner: () => undefined },
+        shards: { findTrimmed: async () => undefined, owner: () => undefined },
+        heads: { isLocked: () => false },
+        peers: { isUp: () => false },
         storage: { storedBytes: () => undefined },
         segments: {
           has: () => true,
@@ -145,7 +156,6 @@ describe('a node that has copied only the first segment of a stream from removed
           archivedBelow: () => 0,
           byStream: () => ORDERS,
           listsOf: () => undefined,
-          isLockOrdered: () => false,
           removedAt: (peer: string) => peer === 'old' ? 7 : undefined
         },
         members: { cells: () => [shard('new')] },

@@ -234,12 +234,12 @@ describe('a read from a shard that does not know whether more blocks are committ
           return () => {}
         }
       }),
-      isLocked: () => isLocked,
       untilNextIsOpen,
       segments: { of: () => [{ segment: 'segment' }], newest: () => undefined, firstKept: () => undefined }
     }
     const service = new NodeReadService({
       ...partsOf(shards),
+      heads: { isLocked: () => isLocked },
       access: openAccess(),
       addressesOf: () => [],
       clock: systemClock

@@ -74,6 +74,8 @@ export type Operation =
     | { readonly op: 'eraseKey', readonly key: number }
     /** A group and a pipeline work until they have caught up. `archive` moves all records there */
     | { readonly op: 'group' | 'pipeline' | 'grow' | 'compact' | 'archive' | 'lock' | 'backup' }
+    /** lets time pass until the nodes have compacted the stream by themselves */
+    | { readonly op: 'age' }
     /** A share group of Kafka clients works until it has caught up, or takes only a few records */
     | { readonly op: 'shareGroup', readonly isPartial?: boolean }
     /** loses the cluster, and restores it from the last backup. Without a backup, it makes one first */
@@ -157,6 +159,7 @@ const OPERATIONS: readonly Weighted[] = [
   [3, 'pipeline', { stream, slow }],
   [3, 'grow', { stream, busy, slow }],
   [2, 'compact', { stream, busy, slow }],
+  [1, 'age', { stream }],
   [2, 'trim', { stream, share, busy }],
   [3, 'archive', { stream, busy, slow }],
   [2, 'erase', { stream, share, busy }],

@@ -11,7 +11,7 @@ export interface Refusal {
   readonly error: RegExp
 }
 
-const TABLE_OPERATIONS = ['put', 'delete', 'transfer', 'compact'] as const
+const TABLE_OPERATIONS = ['put', 'delete', 'transfer', 'compact', 'age'] as const
 
 export const REFUSALS: readonly Refusal[] = [
   {

@@ -24,8 +24,8 @@ const OPTIONS = {
   hasArchive: true,
   kafka: gatewayWithSockets,
   zone: index => ZONES[index % ZONES.length]!,
-  // far more than gossipsub loses, so that no answer may depend on gossip
-  gossipLoss: 0.2,
+  // No answer may depend on gossip.
+  gossipLoss: 1,
   trimDelayMs: 1_000,
   repairDelayMs: REPAIR_DELAY_MS,
   // four segments a second, so that operations meet moves that are under way

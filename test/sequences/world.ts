@@ -18,6 +18,7 @@ import { ARCHIVE, BACKUP, REPAIR_DELAY_MS, Site } from './site.js'
 import { CELLS_LEVEL } from '../../src/base/members.js'
 import { BALANCE_EVERY_MS } from '../../src/actors/maintenance/master-balancer.js'
 import { workAsShareGroup } from './share-group.js'
+import { COMPACT_LAG_MS_MIN } from '../../src/chain/settings.js'
 import type { CopyCount, RecordData, Stream } from '../../src/api/surface.js'
 import type { Results, Written } from './model.js'
 import type { Operation, Outage, Producing, Reassignment, Records, Sequence } from './operations.js'
@@ -43,10 +44,10 @@ const OF_CLUSTER: ReadonlyArray<Operation['op']> = ['restore', 'restart', 'outag
 const STEP_MS_MAX = 300_000
 /** the pauses before each look for records with `acks=0` or `acks=1`, which are committed later, in virtual ms */
 const COMMIT_PAUSES_MS = [50, 500, 5_000]
-/** longer than any sequence, because the model only knows the compactions that a sequence asks for */
+/** longer than any sequence, so that nodes only compact by themselves while the model expects it */
 const COMPACTION_LAG_MS = 24 * 3_600_000
-/** the time in which all nodes must learn of a trim or a compaction, in virtual ms */
-const TRIM_NEWS_MS = 2_000
+/** how long after its lag a compaction that the nodes begin by themselves must be complete, in virtual ms */
+const COMPACTION_DUE_MS = 45_000
 /** how often the reports about a move are compared with the disks, in virtual ms */
 const WATCH_EVERY_MS = 500
 
@@ -252,8 +253,10 @@ export class World {
         })
       case 'compact':
         return await this.#compact(model, stream, loaded)
+      case 'age':
+        return await this.#ageUntilCompacted(model, stream)
       case 'trim':
-        return await this.#untilTrimIsKnown(loaded, async () => await this.#trim(model, stream, operation.share))
+        return await loaded(async () => await this.#trim(model, stream, operation.share))
       case 'archive':
         return await this.#archive(model, stream, loaded)
       case 'erase':
@@ -371,7 +374,7 @@ export class World {
 
   async #compact (model: StreamModel, stream: Stream, loaded: Loaded): Promise<void> {
     const count = model.records.length
-    await this.#untilTrimIsKnown(loaded, async () => {
+    await loaded(async () => {
       await stream.alter({ compact: { minLagMs: COMPACTION_LAG_MS } })
       model.shape = { ...model.shape, isIndexed: true, isCompacted: true }
       await stream.compact()
@@ -379,22 +382,13 @@ export class World {
     model.compact(count)
   }
 
-  /**
-   * Runs a trim or a compaction. Only the present shards know of it when it returns. Other nodes serve old segments
-   * until gossip has told them, so no gossip is lost meanwhile.
-   */
-  async #untilTrimIsKnown (loaded: Loaded, trim: () => Promise<void>): Promise<void> {
-    const { cluster } = this.#site
-    const { gossipLoss } = cluster.world
-    cluster.world.gossipLoss = 0
-    try {
-      await loaded(trim)
-      if (cluster.world.machines.length > 1) {
-        await cluster.sleep(TRIM_NEWS_MS)
-      }
-    } finally {
-      cluster.world.gossipLoss = gossipLoss
-    }
+  /** Gives the stream the shortest lag for as long as its masters need to compact it by themselves. */
+  async #ageUntilCompacted (model: StreamModel, stream: Stream): Promise<void> {
+    await stream.alter({ compact: { minLagMs: COMPACT_LAG_MS_MIN, maxLagMs: COMPACT_LAG_MS_MIN } })
+    model.shape = { ...model.shape, isIndexed: true, isCompacted: true }
+    await this.#site.cluster.sleep(COMPACT_LAG_MS_MIN + COMPACTION_DUE_MS)
+    await stream.alter({ compact: { minLagMs: COMPACTION_LAG_MS } })
+    model.compact(model.records.length)
   }
 
   async #erase (model: StreamModel, stream: Stream, share: number, loaded: Loaded): Promise<void> {
@@ -541,7 +535,7 @@ export class World {
         begun.resolve()
       }
     }))
-    const worked = ['trim', 'erase', 'compact'].includes(op) ? [] : models.filter(({ results }) => results.group)
+    const worked = ['trim', 'erase', 'compact', 'age'].includes(op) ? [] : models.filter(({ results }) => results.group)
     const load = Promise.all([clients, ...worked.map(async model => await this.#work(model, stop.signal))])
     await Promise.race([begun.promise, clients, load])
     const [result] = await Promise.allSettled([work().finally(() => stop.abort()), load])

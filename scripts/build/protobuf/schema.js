@@ -8,7 +8,17 @@ export const SOURCE = fileURLToPath(new URL('../../../src/', import.meta.url))
 export const OPTIONS_FILE = 'chain/pb/options.proto'
 
 const SCALARS = ['bool', 'bytes', 'string', 'uint32', 'uint64']
-const FIELD_OPTIONS = ['(as)', '(max)', '(clamp)', '(choices)', '(omit_empty)', '(level)', 'packed', 'proto3_optional']
+const FIELD_OPTIONS = [
+  '(as)',
+  '(max)',
+  '(clamp)',
+  '(choices)',
+  '(omit_empty)',
+  '(level)',
+  '(protocol_version)',
+  'packed',
+  'proto3_optional'
+]
 
 /** Returns the messages and limits of a file, and the files that it imports. Paths are relative to `src/`. */
 export function readSchema (path) {

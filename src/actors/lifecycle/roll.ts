@@ -4,17 +4,17 @@
  */
 import { retry } from '../../base/retry.js'
 import { withDeadline, withTimeout } from '../../base/deadline.js'
-import { DeadlineError, StorageError, StreamRemovedError, TrimmedError } from '../../base/errors.js'
+import { DeadlineError, StreamRemovedError, TrimmedError } from '../../base/errors.js'
+import { namedBySeal } from '../../chain/index.js'
 import { decodeOpenProof } from '../../protocols/open/codec.js'
-import { listedOf } from '../sealed/segment-list.js'
 import { successorOpenProof } from './open-proof.js'
 import type { Clock } from '../../base/clock.js'
-import type { Certificate, Descriptor, SegmentId, StreamId } from '../../chain/index.js'
+import type { Certificate, SegmentId, StreamId } from '../../chain/index.js'
 import type { OpenProof, OpenRequest } from '../../protocols/open/service.js'
 import type { SegmentStore, ShardRecord, Storage } from '../../storage/segment-store.js'
 import type { Logger } from '../../base/log.js'
 import type { ShardPeers } from '../ports.js'
-import type { SegmentList } from '../sealed/segment-list.js'
+import type { StreamHeads } from '../sealed/stream-heads.js'
 import type { SegmentOwner } from '../shard/segment-owner.js'
 
 /** delay before a node that is neither the successor's master nor the sealer sends Open messages, in ms */
@@ -26,11 +26,6 @@ const POLL_MS = 50
 const KNOWN_WAIT_MS = 1_000
 /** maximum wait of writers at a sealed segment's master until the next master has opened its shard, in ms */
 const WRITERS_WAIT_MS = 200
-/**
- * how long a new holder of the sealed segment is retried that can't save the information, in ms: after that it finds
- * the segment itself
- */
-const TELL_MS = 10 * 60_000
 /** how long a connected shard may take to accept the certificate, in ms; after that it has its own problem */
 const PATIENCE_MS = 30_000
 /**
@@ -44,7 +39,7 @@ export interface RollOptions {
   /** peer id of this node */
   readonly self: string
   readonly peers: ShardPeers
-  readonly segments: Pick<SegmentList, 'holdersOf'>
+  readonly heads: Pick<StreamHeads, 'advance' | 'lock'>
   readonly clock: Clock
   readonly log: Logger
 }
@@ -56,8 +51,6 @@ export interface RollManager {
   open(request: OpenRequest): Promise<void>
   /** returns true once the successor is known to be sealed as well: then no node needs its Open any longer */
   isOver(segment: SegmentId, stream: StreamId, number: number): boolean
-  /** called if the seal has no successor */
-  onLocked(stream: StreamId): void
   /** called when the shard is sealed on disk as well, and its owner has ended */
   onSealed(owner: SegmentOwner, record: ShardRecord): void
   background(work: Promise<void>): void
@@ -106,7 +99,7 @@ export class Roll {
     isSealer: boolean,
     onMoved?: (master: string) => void
   ): Promise<void> {
-    const { self, storage, peers, clock } = this.#options
+    const { self, storage, heads, peers, clock } = this.#options
     const manager = this.#manager
     const { signal } = manager
     const { stream } = store.header
@@ -116,7 +109,7 @@ export class Roll {
       certificate
     )
     if (next == null) {
-      manager.onLocked(stream)
+      heads.lock(store.header)
       return
     }
 
@@ -139,12 +132,9 @@ export class Roll {
       // successor
       await Promise.all(
         successor.shards.filter(({ peerId }) => peerId !== self).map(async ({ peerId }) => {
-          await this.#openAt(peerId, request, {
-            isOver: () =>
-              manager.isOver(segment, stream, successor.number) ||
-              !peers.cells().some(member => member.peerId === peerId),
-            isFinal: isGone
-          })
+          const isOver = (): boolean =>
+            manager.isOver(segment, stream, successor.number) || !peers.cells().some(member => member.peerId === peerId)
+          await this.#openAt(peerId, request, isOver)
           if (!isHere && peerId === master) {
             onMoved?.(master)
           }
@@ -152,14 +142,16 @@ export class Roll {
       )
     })())
 
-    await opening?.catch((err: unknown) => {
+    try {
+      await opening
+    } catch (err) {
       // a node that has been away may know of a later trim, or of the stream's removal
       if (!isGone(err)) {
         throw err
       }
-    })
-    if (isSealer) {
-      manager.background(this.#notifyHolders(store, successor, request))
+    } finally {
+      // The seal proves the next segment, even if that doesn't open here or anywhere.
+      await heads.advance(namedBySeal(stream, next.openProof.sealFrame!)!)
     }
   }
 
@@ -188,31 +180,6 @@ export class Roll {
     }).catch(() => {/* the change is committed anyway */})
   }
 
-  /**
-   * Notifies the nodes that must store the sealed segment but hold no shard of the next one. They get its Open, reject
-   * it, and then copy what they are missing: they may never have had a shard, because there were too few nodes, one of
-   * them leaves, or they were disconnected. Unreachable nodes find the segment themselves later; a node whose disk
-   * can't save the information is retried.
-   *
-   * If the stream gets another replication or other zones, its earlier segments may get other holders too. Then all
-   * nodes are notified.
-   */
-  async #notifyHolders ({ header }: SegmentStore, successor: Descriptor, request: OpenRequest): Promise<void> {
-    const { peers, segments, clock } = this.#options
-    const untilMs = clock.nowMs() + TELL_MS
-    const told = new Set(successor.shards.map(({ peerId }) => peerId))
-    const isPlacedAlike = successor.settings.replication === header.descriptor.settings.replication &&
-      zonesOf(successor) === zonesOf(header.descriptor)
-    const holders = isPlacedAlike ? segments.holdersOf(listedOf(header), peers.cells()) : peers.cells()
-    const others = holders.filter(({ peerId }) => !told.has(peerId) && peerId !== this.#options.self)
-    await Promise.all(others.map(async ({ peerId }) => {
-      await this.#openAt(peerId, request, {
-        isOver: () => clock.nowMs() >= untilMs,
-        isFinal: err => !(err instanceof StorageError) || !peers.isUp(peerId)
-      })
-    }))
-  }
-
   /** Converts an open shard whose log ends with its certified seal into a sealed one. */
   async finish (owner: SegmentOwner, certificate: Certificate): Promise<void> {
     await owner.ended()
@@ -223,11 +190,7 @@ export class Roll {
   }
 
   /** Sends Open until the peer has answered, or until an error makes a retry useless. */
-  async #openAt (
-    peerId: string,
-    request: OpenRequest,
-    { isOver, isFinal }: { readonly isOver: () => boolean, readonly isFinal: (err: unknown) => boolean }
-  ): Promise<void> {
+  async #openAt (peerId: string, request: OpenRequest, isOver: () => boolean): Promise<void> {
     const { peers, clock, log } = this.#options
     const { signal } = this.#manager
     await retry(async () => {
@@ -238,7 +201,7 @@ export class Roll {
       ...RETRY,
       clock,
       signal,
-      isFinal,
+      isFinal: isGone,
       onFailure: err => log.trace('%s has not opened %s yet: %e', peerId, request.segment, err)
     }).catch(() => {/* another attempt would be useless */})
   }
@@ -262,11 +225,6 @@ export async function waitUntilPropagated (
   while (owner.role === 'master' && !owner.stopped && !signal.aborted && clock.nowMs() < untilMs && isWaiting()) {
     await clock.delay(POLL_MS, signal)
   }
-}
-
-/** Returns a text that is the same for two segments whose shards are in the same zones. */
-function zonesOf ({ shards }: Descriptor): string {
-  return JSON.stringify(shards.map(({ zone }) => zone).sort())
 }
 
 /** Returns true for the errors of a segment that no longer needs to be opened. */

@@ -38,6 +38,7 @@ import type { Offer, SegmentOffers } from '../sealed/segment-offers.js'
 import type { SealHistory } from '../sealed/seal-history.js'
 import type { ShardManager } from '../lifecycle/shard-manager.js'
 import type { Events } from '../../base/events.js'
+import type { StreamHeads } from '../sealed/stream-heads.js'
 
 /**
  * maximum number of concurrent copies: each uses a network stream, and as much disk bandwidth as a disk has for a
@@ -74,6 +75,7 @@ export interface RepairerOptions {
   readonly self: string
   readonly sealedSegments: SealedSegments
   readonly segments: SegmentList
+  readonly heads: Pick<StreamHeads, 'isLocked'>
   readonly peers: ShardPeers
   readonly offers: Pick<SegmentOffers, 'of' | 'namesOf' | 'copy'>
   readonly certificateVerifier: CertificateVerifier
@@ -163,9 +165,10 @@ export class Repairer extends KeyedJob<SegmentId> {
 
   /** Returns true for a stream's newest segment if it has no shard here, and no node has it sealed. */
   #isOpenElsewhere (listed: ListedSegment): boolean {
-    const { self, segments, peers } = this.#options
+    const { self, heads, segments, peers } = this.#options
+    const isSealed = segments.hasLater(listed.stream, listed) || heads.isLocked(listed.stream)
 
-    return this.#inVainSinceMs.has(listed.segment) && !segments.hasLater(listed.stream, listed) &&
+    return this.#inVainSinceMs.has(listed.segment) && !isSealed &&
       listed.shards.every(({ peerId }) => peerId !== self) && listed.shards.some(({ peerId }) => peers.isUp(peerId))
   }
 
@@ -348,7 +351,7 @@ export class Repairer extends KeyedJob<SegmentId> {
           log('could not copy segment %s from %s: %e', listed.segment, peerId, err)
         }
         if (err instanceof TrimmedError) {
-          events.emit('segment:missed', listed.stream) // otherwise it would count as missing until the next check
+          events.emit('segment:missed', listed.stream) // it counts as missing until a seal proves the trim
         }
         failure = isOwn(failure) ? failure : err
       }

@@ -17,9 +17,9 @@ import type { Logger } from '../../base/log.js'
 import type { SegmentId, Statement, StreamId } from '../../chain/index.js'
 import type { Storage } from '../../storage/segment-store.js'
 import type { ShardCatalog, ShardPeers, MaintenanceOptions } from '../ports.js'
-import type { SealHistory } from '../sealed/seal-history.js'
 import type { SealedSegments } from '../sealed/sealed-segments.js'
 import type { ListedSegment, SegmentList } from '../sealed/segment-list.js'
+import type { StreamHeads } from '../sealed/stream-heads.js'
 
 /** interval between searches for surplus copies, in ms */
 export const DROP_EVERY_MS = 60_000
@@ -39,9 +39,8 @@ export interface SurplusCopyCollectorOptions {
   readonly storage: Pick<Storage, 'remove'>
   readonly segments: SegmentList
   readonly sealedSegments: SealedSegments
-  readonly sealHistory: Pick<SealHistory, 'learnNewest'>
+  readonly heads: Pick<StreamHeads, 'confirm'>
   readonly catalog: Pick<ShardCatalog, 'assignedTo' | 'end'>
-  readonly shards: { takesPart(stream: StreamId): boolean }
   readonly peers: Pick<ShardPeers, 'cells' | 'membersAsOf' | 'incarnationOf' | 'isUp' | 'attest' | 'room'>
   readonly events: Events<SegmentFilterEvents>
   readonly clock: Clock
@@ -76,17 +75,23 @@ export class SurplusCopyCollector extends Job {
   protected override readonly canWait = (): boolean => true
 
   protected async run (signal: AbortSignal): Promise<void> {
-    const { log } = this.#options
+    const { heads, log } = this.#options
     for (const segment of this.#left) {
       // a file that can't be removed must not keep the others
       await this.#remove(segment).catch((err: unknown) => {
         log('could not delete the files of surplus segment %s, will retry: %e', segment, err)
       })
     }
+    const confirmed = new Set<StreamId>()
     for (const stream of new Set(this.#allSuperfluous().map(({ stream }) => stream))) {
-      await this.#catchUp(stream, signal)
+      // A stream that has moved off this node may have got more copies since.
+      if (!signal.aborted && await heads.confirm(stream)) {
+        confirmed.add(stream)
+      }
     }
-    const superfluous = this.#allSuperfluous().filter(listed => this.#cannotReopen(listed))
+    const superfluous = this.#allSuperfluous().filter(listed =>
+      confirmed.has(listed.stream) && this.#cannotReopen(listed)
+    )
 
     for (let from = 0; from < superfluous.length && !signal.aborted; from += STATED_MAX) {
       await this.#drop(superfluous.slice(from, from + STATED_MAX))
@@ -97,17 +102,6 @@ export class SurplusCopyCollector extends Job {
     return [...this.#options.sealedSegments.held.streams]
       .flatMap(stream => this.#unassigned.find(stream))
       .flatMap(({ segment }) => this.#superfluous(segment) ?? [])
-  }
-
-  /** Learns a stream's present settings if it has moved off this node: it may have got more copies since. */
-  async #catchUp (stream: StreamId, signal: AbortSignal): Promise<void> {
-    const { shards, segments, sealHistory, log } = this.#options
-    if (shards.takesPart(stream) || !segments.has(stream) || signal.aborted) {
-      return
-    }
-    await sealHistory.learnNewest(stream, signal).catch((err: unknown) => {
-      log('could not find the newest segment of %s: %e', stream, err)
-    })
   }
 
   /**

@@ -25,7 +25,7 @@ import type {
   Timestamp,
   VerifySignature
 } from '../../chain/index.js'
-import type { CheckedSeal } from '../../protocols/directory/seal-walk.js'
+import type { CheckedSeal, KnownSegment } from '../../protocols/directory/seal-walk.js'
 import type { OpenProof } from '../../protocols/open/service.js'
 import type { SegmentStore, Storage } from '../../storage/segment-store.js'
 import type { ShardCatalog, ShardPeers } from '../ports.js'
@@ -55,9 +55,9 @@ export interface SealHistoryOptions {
       readonly openProof: OpenProof,
       readonly store: SegmentStore,
       readonly certificate: Certificate | undefined
-    } | undefined,
-    isLocked(stream: StreamId): boolean
+    } | undefined
   }
+  readonly heads: { of(stream: StreamId): KnownSegment | undefined }
   readonly catalog: Pick<ShardCatalog, 'genesisOf' | 'archivedBelow'>
   readonly peers: Pick<ShardPeers, 'cells' | 'isUp'>
   readonly offers: Pick<SegmentOffers, 'namesOf' | 'seals'>
@@ -68,7 +68,7 @@ export interface SealHistoryOptions {
 export class SealHistory {
   readonly #options: SealHistoryOptions
   /** reads the seals of other nodes */
-  readonly #walk: SealWalk
+  readonly walk: SealWalk
   /**
    * number of consecutive seals on this node for each stream, if known: up to the first damaged one, once that was
    * noticed
@@ -77,24 +77,37 @@ export class SealHistory {
 
   constructor (options: SealHistoryOptions) {
     this.#options = options
-    const { self, clock, verify } = options
-    this.#walk = new SealWalk({
-      peers: stream => [
-        ...options.peers.cells().map(({ peerId }) => peerId).filter(peerId =>
-          peerId !== self && options.peers.isUp(peerId)
-        ),
-        ...options.offers.namesOf(stream)
-      ],
+    this.walk = this.#walkAmong(stream => this.#sourcesOf(stream))
+  }
+
+  /** Returns a walk that only asks one node. */
+  walkAt (peer: string): SealWalk {
+    return this.#walkAmong(() => [peer])
+  }
+
+  #walkAmong (peers: (stream: StreamId) => readonly string[]): SealWalk {
+    const { clock, verify } = this.#options
+
+    return new SealWalk({
+      peers,
       ask: async (peerId, request, signal) =>
         await withTimeout(
           clock,
           ASK_TIMEOUT_MS,
           signal,
-          async limited => await options.offers.seals(peerId, request, limited)
+          async limited => await this.#options.offers.seals(peerId, request, limited)
         ),
       verify,
       clock
     })
+  }
+
+  /** Returns whom to ask for a stream's seals. The head's shards come first, because they have all of them. */
+  #sourcesOf (stream: StreamId): string[] {
+    const { self, heads, peers, offers } = this.#options
+    const nodes = new Set([...heads.of(stream)?.descriptor.shards ?? [], ...peers.cells()].map(({ peerId }) => peerId))
+
+    return [...[...nodes].filter(peer => peer !== self && peers.isUp(peer)), ...offers.namesOf(stream)]
   }
 
   /**
@@ -107,7 +120,7 @@ export class SealHistory {
     while (seals.length < limit) {
       const number = from + seals.length
       const seal = await this.#openedWith(segments.numbered(stream, number + 1)?.segment) ??
-        await this.#lockOf(stream, number)
+        await this.#sealIn(segments.numbered(stream, number)?.segment)
       if (seal == null) {
         break
       }
@@ -120,16 +133,18 @@ export class SealHistory {
     return seals
   }
 
-  /** Returns the certified seal with which a segment has locked its stream. No successor was opened with that seal. */
-  async #lockOf (stream: StreamId, number: number): Promise<CertifiedSeal | undefined> {
-    const { segments, shards, sealedSegments } = this.#options
-    const segment = segments.numbered(stream, number)?.segment
+  /**
+   * Reads a certified seal from the end of its segment. Only that has it if the stream was locked, or has moved away.
+   */
+  async #sealIn (segment: SegmentId | undefined): Promise<CertifiedSeal | undefined> {
+    const { shards, sealedSegments } = this.#options
     if (segment == null) {
       return undefined
     }
-    const isFinished = shards.isLocked(stream) && sealedSegments.serves(segment)
     // A damaged file is repaired, and other nodes have the seal meanwhile.
-    const sealed = isFinished ? await sealedSegments.open(segment).catch(() => undefined) : undefined
+    const sealed = sealedSegments.serves(segment)
+      ? await sealedSegments.open(segment).catch(() => undefined)
+      : undefined
     const store = sealed?.store ?? shards.owner(segment)?.store
     const certificate = sealed?.record.certificate ?? shards.owner(segment)?.certificate
     if (certificate == null || store?.end !== certificate.end) {
@@ -137,9 +152,8 @@ export class SealHistory {
     }
     await store.load(store.end - 1, store.end, Infinity)
     const [frame] = store.frames(store.end - 1)
-    const frameBytes = Uint8Array.from(frame!.bytes)
 
-    return namedBySeal(stream, frameBytes) == null ? { frameBytes, certificate } : undefined
+    return { frameBytes: Uint8Array.from(frame!.bytes), certificate }
   }
 
   /**
@@ -185,7 +199,7 @@ export class SealHistory {
     const { features: { coldStorage }, catalog, verify, clock } = this.#options
     const { stream, descriptor: { number } } = from
     try {
-      return await this.#walk.next(from, signal)
+      return await this.walk.next(from, signal)
     } catch (err) {
       if (coldStorage == null || number >= catalog.archivedBelow(stream) || signal.aborted) {
         throw err
@@ -232,32 +246,15 @@ export class SealHistory {
   }
 
   /**
-   * Lists the stream's newest segment that certified seals lead to from the newest one known here. Resolves with false
-   * if that is the newest.
-   */
-  async learnNewest (stream: StreamId, signal: AbortSignal): Promise<boolean> {
-    const { segments } = this.#options
-    const known = { stream, segment: segments.of(stream).at(-1)!.segment, descriptor: segments.newest(stream)! }
-    const newest = await this.#walk.newestAfter(known, signal)
-    if (newest == null) {
-      return false
-    }
-    const { segment, descriptor: { number }, descriptorBytes } = newest
-    await segments.learn([{ stream, segment, number, descriptorBytes }])
-
-    return true
-  }
-
-  /**
    * Returns the newest segment of a stream that this node may not know, starting at its genesis.
    *
    * @param through - a segment that the chain must contain; other chains are rejected
    * @throws {StreamUnavailableError} if no reachable node has such a chain
    */
   async newestOf (stream: StreamId, signal: AbortSignal, through?: Checkpoint): Promise<DescribedSegment> {
-    const known = through == null ? await this.#segmentAt(stream, 0) : await this.#walk.at(stream, through, signal)
+    const known = through == null ? await this.#segmentAt(stream, 0) : await this.walk.at(stream, through, signal)
 
-    return await this.#walk.newestAfter(known, signal) ?? known
+    return await this.walk.newestAfter(known, signal) ?? known
   }
 
   /**
@@ -428,7 +425,7 @@ export class SealHistory {
     return seal && namedBySeal(stream, seal.frameBytes)
   }
 
-  /** Returns the seal that ended a segment, from the opening of this node's own shard of the next segment. */
+  /** Returns the seal that ended a segment, from this node's own shard of that segment or of the next one. */
   async #own (stream: StreamId, number: number): Promise<CertifiedSeal | undefined> {
     const { sealedSegments, segments } = this.#options
     const listed = await this.#openedWith(segments.numbered(stream, number + 1)?.segment)
@@ -438,7 +435,8 @@ export class SealHistory {
     // This node may still hold a segment that is trimmed, and therefore no longer listed.
     const held = sealedSegments.held.between(stream, number + 1, number + 2)
 
-    return await this.#openedWith(held.findLast(({ isLastCopy }) => isLastCopy !== true)?.segment)
+    return await this.#openedWith(held.findLast(({ isLastCopy }) => isLastCopy !== true)?.segment) ??
+      await this.#sealIn(segments.numbered(stream, number)?.segment)
   }
 
   async #openedWith (segment: SegmentId | undefined): Promise<CertifiedSeal | undefined> {

@@ -58,14 +58,13 @@ import {
   mayFind
 } from './stream-checks.js'
 import { checkCellLimit, limitCells, members } from './members.js'
+import { STREAMS_MAX } from '../../chain/pb/options.pb.js'
 import type { Height, StreamId, Timestamp } from '../../chain/index.js'
 import type { Rule } from '../../access/rules.js'
 import type { ArchivingRecord, FormerEntry, StreamRecord } from '../../chain/pb/catalog.pb.js'
 import type { ApplyContext, CatalogModule } from './catalog-module.js'
 import type { NamedStream, Streams } from './named-stream.js'
 
-/** maximum number of streams, including those that can be undeleted */
-export const STREAMS_MAX = 65_536
 /** The most ids of purged streams that the catalog keeps. From level 3 on, it then forgets the older half. */
 export const PURGED_MAX = 1_048_576
 /** maximum storage of a stream, so that sums remain exact */

@@ -6,7 +6,8 @@ import { levelOf, partOf } from './catalog-state.js'
 import { erasures, RUNS_BYTES_MAX, usedByErasures } from './erasures.js'
 import { CONFIGURED_GROUPS_MAX, kafkaGroupConfigs } from './kafka-group-configs.js'
 import { members, REMOVED_MAX } from './members.js'
-import { PURGED_MAX, streams, STREAMS_MAX } from './streams.js'
+import { PURGED_MAX, streams } from './streams.js'
+import { STREAMS_MAX } from '../../chain/pb/options.pb.js'
 import type { CatalogState } from './catalog-state.js'
 
 /** Returns the used share of each limit, from 0 to 1, by the limit's name. */

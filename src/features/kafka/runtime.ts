@@ -32,6 +32,7 @@ import type { Storage } from '../../storage/segment-store.js'
 import type { Coordinating } from '../transactions/rules/ports.js'
 import type { DeadLetterGuard, UnattendedGroup } from '../groups/node/dead-letter-guard.js'
 import type { NodeGroupService } from '../groups/node/group-service.js'
+import type { StreamHeads } from '../../actors/sealed/stream-heads.js'
 
 export interface GatewayRuntime {
   /** peer id of this node */
@@ -81,14 +82,15 @@ export interface GatewayRuntime {
   }
   readonly vault: PasswordVault
   readonly storage: Pick<Storage, 'capacityBytes' | 'roomBytes'>
-  readonly shards: Pick<ShardManager, 'tail' | 'isLocked' | 'bytesOf'>
+  readonly shards: Pick<ShardManager, 'tail' | 'hasLockedEnd' | 'bytesOf'>
+  readonly heads: Pick<StreamHeads, 'of' | 'isLocked' | 'isAtGenesis'>
   readonly segments: Pick<SegmentList, 'page' | 'firstKept' | 'newest' | 'descriptorOf' | 'of'>
   readonly sealHistory: Pick<SealHistory, 'find'>
   readonly evictedProducers: Pick<EvictedProducers, 'recall'>
   readonly sealedSegments: Pick<SealedSegments, 'held'>
   readonly directory: Pick<Directory, 'masterOf' | 'cache' | 'lookup'>
   /** counts the copies of partitions */
-  readonly census: Pick<CopyCensus, 'count' | 'newestOf'>
+  readonly census: Pick<CopyCensus, 'count'>
   /** the node's own client */
   readonly client: CoreClient
   readonly services: {

@@ -11,7 +11,7 @@ export const redundancy: Feature<NodeFeature & { readonly census: CopyCensus }> 
   name: 'redundancy',
   create (core) {
     const census = new CopyCensus(core)
-    const inherited = new InheritedReplication({ ...core, census })
+    const inherited = new InheritedReplication(core)
     // Any client that knows the cluster's id may find the catalog, so the right `find` would protect nothing there.
     // Counting the catalog's copies therefore requires the right to read it.
     const maySee = (caller: string, stream: StreamId): boolean =>

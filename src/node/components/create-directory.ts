@@ -2,7 +2,7 @@ import { Directory } from '../../directory/directory.js'
 import { CONNECTED_MAX } from '../../directory/lookup.js'
 import type { SealedSegments } from '../../actors/sealed/sealed-segments.js'
 import type { SegmentList } from '../../actors/sealed/segment-list.js'
-import type { MissingSegmentFinder } from '../../actors/maintenance/missing-segment-finder.js'
+import type { StreamHeads } from '../../actors/sealed/stream-heads.js'
 import type { CertificateVerifier } from '../../actors/ports.js'
 import type { Clock } from '../../base/clock.js'
 import type { Events } from '../../base/events.js'
@@ -28,7 +28,7 @@ export interface CreateDirectoryOptions {
   readonly catalog: CatalogActor
   readonly segments: SegmentList
   readonly sealedSegments: Pick<SealedSegments, 'held'>
-  readonly finder: MissingSegmentFinder
+  readonly heads: Pick<StreamHeads, 'mayHaveEnded'>
   readonly events: Events<
     { 'stream:purged': StreamId, 'segment:dropped': SegmentId, 'segments:loaded': unknown, 'members:changed': unknown }
   >
@@ -36,9 +36,9 @@ export interface CreateDirectoryOptions {
   readonly log: Logger
 }
 
-/** Creates a node's directory, which learns of new segments of other nodes before anyone else here. */
+/** Creates a node's directory. */
 export function createDirectory (node: CreateDirectoryOptions): Directory {
-  const { self, signer, verify, members, host, segments, finder, events, clock, log } = node
+  const { self, signer, verify, members, host, segments, heads, events, clock, log } = node
   const isSmall = (): boolean =>
     members.nodes().length <= CONNECTED_MAX + 1 && members.cells().length <= SMALL_CELLS_MAX
   const directory = new Directory({
@@ -63,20 +63,12 @@ export function createDirectory (node: CreateDirectoryOptions): Directory {
       genesisOf: stream => node.catalog.genesisOf(stream)
     },
     shardsOf: segment => segments.get(segment)?.shards,
+    mayHaveEnded: (stream, tail) => heads.mayHaveEnded(stream, tail),
     news: host.news,
     content: host.content,
     isSmall,
     onError: (err, what) => {
       log('%s: %e', what, err)
-    }
-  })
-  directory.onTail(({ stream, shards, keptFrom = 0 }) => {
-    // don't open a shard with a trimmed predecessor after the stream has moved to other nodes
-    if (
-      segments.has(stream) && keptFrom > (segments.firstKept(stream)?.number ?? 0) &&
-      !shards.some(({ peerId }) => peerId === self)
-    ) {
-      finder.add(stream)
     }
   })
   events.on('stream:purged', stream => {

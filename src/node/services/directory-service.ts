@@ -35,6 +35,7 @@ import type { SealHistory } from '../../actors/sealed/seal-history.js'
 import type { Storage } from '../../storage/segment-store.js'
 import type { Clock } from '../../base/clock.js'
 import type { Members } from '../../base/members.js'
+import type { StreamHeads } from '../../actors/sealed/stream-heads.js'
 
 /** maximum number of segments in an answer */
 const SEGMENTS_MAX = 1024
@@ -48,7 +49,8 @@ const NEW_MICROS = 60_000_000
 export interface NodeDirectoryServiceOptions {
   readonly cluster: StreamId
   readonly access: Pick<Access, 'check'>
-  readonly shards: Pick<ShardManager, 'findTrimmed' | 'isLocked' | 'owner' | 'readable'>
+  readonly shards: Pick<ShardManager, 'findTrimmed' | 'owner' | 'readable'>
+  readonly heads: Pick<StreamHeads, 'isLocked' | 'isAtGenesis'>
   readonly segments: SegmentList
   readonly storage: Pick<Storage, 'storedBytes'>
   readonly sealHistory: Pick<SealHistory, 'list' | 'between' | 'archived'>
@@ -61,7 +63,6 @@ export interface NodeDirectoryServiceOptions {
     | 'removedAt'
     | 'archivedBelow'
     | 'predatesRestore'
-    | 'isLockOrdered'
   >
   readonly catalogStream: {
     /** Reads the catalog up to the entries that were committed before the call. */
@@ -71,7 +72,7 @@ export interface NodeDirectoryServiceOptions {
   readonly self: string
   readonly peers: { isUp(peer: string): boolean }
   readonly addressesOf: (peer: string) => readonly string[]
-  readonly clock: Pick<Clock, 'timeout' | 'nowMs' | 'nowMicros'>
+  readonly clock: Pick<Clock, 'timeout' | 'nowMicros'>
   readonly existence: Pick<StreamExistenceCache, 'lookFor' | 'demand'>
   readonly directory: {
     /** returns cached information about streams without a shard on this node */
@@ -84,11 +85,9 @@ export interface NodeDirectoryServiceOptions {
 /** Answers lookups from this node's own shards, or with the results of the directory. */
 export class NodeDirectoryService implements DirectoryService {
   readonly #options: NodeDirectoryServiceOptions
-  readonly #startedMs: number
 
   constructor (options: NodeDirectoryServiceOptions) {
     this.#options = options
-    this.#startedMs = options.clock.nowMs()
   }
 
   /** Looks up a stream. Streams without permission look missing to the caller. */
@@ -100,24 +99,13 @@ export class NodeDirectoryService implements DirectoryService {
     if ('name' in request.key && this.#idsOf(request.key.name).length === 0) {
       throw unfinished(request.key.name)
     }
-    const answer = this.#withoutFormerMaster(await this.#lookup(stream, request, peer))
+    const answer = await this.#lookup(stream, request, peer)
     if (stream == null) {
       await this.#checkFound(answer.stream, request, peer)
     }
     const partitions = 'name' in request.key ? this.#idsOf(request.key.name) : []
 
     return { ...answer, cluster: this.#options.cluster, ...partitions.length > 1 ? { partitions } : {} }
-  }
-
-  /**
-   * Removes the master from an answer that rests on announcements, if an admin has locked the stream. A lock is never
-   * announced, and without a master the client asks the stream's own shards.
-   */
-  #withoutFormerMaster (answer: LookupAnswer): LookupAnswer {
-    const { catalog, shards } = this.#options
-    const isHearsay = shards.owner(answer.tail.segment) == null
-
-    return isHearsay && catalog.isLockOrdered(answer.stream) ? { ...answer, master: undefined } : answer
   }
 
   async confirmName ({ name, stream: expected, partitions = 1 }: NamedStream, peer: string): Promise<StreamId[]> {
@@ -166,8 +154,7 @@ export class NodeDirectoryService implements DirectoryService {
   async #lookup (stream: StreamId | undefined, request: LookupRequest, peer: string): Promise<LookupAnswer> {
     const { segments, catalog, members, directory, existence } = this.#options
     if (stream != null && segments.has(stream)) {
-      const own = await this.#answer(stream, request)
-      return await this.#lockedElsewhere(own, request, peer) ?? own
+      return await this.#answer(stream, request)
     }
     const isUnknown = stream != null && directory.local({ key: { stream }, limit: 1 }) == null
     const first = isUnknown && request.fromNumber == null ? this.#newPartition(stream) : undefined
@@ -196,33 +183,15 @@ export class NodeDirectoryService implements DirectoryService {
     })
   }
 
-  /**
-   * Returns another node's answer if the requested segment has ended its stream, and this node doesn't know that.
-   * A lock is never announced, so a node with only older segments would name the segment's original shards forever.
-   */
-  async #lockedElsewhere (own: LookupAnswer, request: LookupRequest, peer: string): Promise<LookupAnswer | undefined> {
-    const { shards, members, existence } = this.#options
-    const { stream, tail: { segment } } = own
-    const isAsked = 'segment' in request.key && request.key.segment === segment
-    if (!isAsked || own.locked || shards.owner(segment) != null || members.has(peer)) {
-      return undefined
-    }
-    const look = async (): Promise<LookupAnswer> => await this.#elsewhere(stream, { ...request, key: { stream } })
-    const found = await existence.lookFor(peer, look).catch(() => undefined)
-
-    return found?.locked === true && found.tail.segment === segment ? found : undefined
-  }
-
   /** Describes a partition that was just created from its genesis, because its shards may not be open yet. */
   #newPartition (stream: StreamId): LookupAnswer | undefined {
-    const { catalog, addressesOf, clock, self } = this.#options
+    const { catalog, heads, addressesOf, clock, self } = this.#options
     const named = catalog.byStream(stream)
     if (named?.genesis.descriptor.settings.partitions == null || catalog.predatesRestore(stream)) {
       return undefined
     }
-    // A node that has started after the partition was created has missed the announcements of later segments.
-    const uptimeMicros = 1000 * (clock.nowMs() - this.#startedMs)
-    if (clock.nowMicros() - named.genesis.createdAt > Math.min(NEW_MICROS, uptimeMicros)) {
+    // The master is a guess, which only holds until the first election.
+    if (clock.nowMicros() - named.genesis.createdAt > NEW_MICROS || !heads.isAtGenesis(stream)) {
       return undefined
     }
     const { name, genesisBytes, genesis: { descriptorBytes, descriptor } } = named
@@ -368,7 +337,7 @@ export class NodeDirectoryService implements DirectoryService {
   }
 
   async #answer (stream: StreamId, { key, fromNumber, limit }: LookupRequest): Promise<LookupAnswer> {
-    const { shards, segments, catalog, addressesOf, directory } = this.#options
+    const { self, shards, heads, segments, catalog, addressesOf, directory } = this.#options
     const all = this.#options.members.cells()
     const placedLike = (listed: ListedSegment): ListedSegment =>
       segments.isArchived(stream, listed.number) ? segments.of(stream).at(-1) ?? listed : listed
@@ -384,15 +353,20 @@ export class NodeDirectoryService implements DirectoryService {
     if (last == null) {
       throw new StreamUnavailableError(stream, []) // it was purged meanwhile
     }
-    const locked = shards.isLocked(stream)
+    const locked = heads.isLocked(stream)
     const trimmedNumber = 'segment' in key ? (await shards.findTrimmed(key.segment))?.number : undefined
     const chosen = page ?? [asked == null || trimmedNumber != null ? last : asked]
     const owner = shards.owner(last.segment)
-    const descriptorBytes = owner?.store.header.descriptorBytes ?? await segments.descriptorBytesOf(last.segment)
+    // Without a descriptor, the client asks a shard, which knows of a change before any other node.
+    const isHearsay = !locked && last.shards.every(({ peerId }) => peerId !== self) &&
+      last.shards.some(({ peerId }) => this.#options.peers.isUp(peerId))
+    const descriptorBytes = owner?.store.header.descriptorBytes ??
+      (isHearsay ? undefined : await segments.descriptorBytesOf(last.segment))
     const named = catalog.byStream(stream)
     // a stream that has moved on without this node is only known from other nodes' announcements
     const told = owner == null && !locked ? directory.local({ key: { stream }, limit: 1 }) : undefined
-    const newer = told != null && told.tail.number > last.number ? told : undefined
+    const newer = told != null && told.tail.baseHeight > last.baseHeight ? told : undefined
+    const announced = isHearsay && told?.tail.segment === last.segment ? told : undefined
     const isLastSealed = locked || newer != null || told?.locked === true
     const peers = new Map<string, PeerAddresses>()
     for (const { peerId } of [...chosen, last].flatMap(segment => holding(segment, members))) {
@@ -415,8 +389,10 @@ export class NodeDirectoryService implements DirectoryService {
       tail: info(last, locked, members),
       descriptorBytes,
       lists: catalog.listsOf(stream),
-      master: owner?.master == null ? undefined : { peerId: owner.master, addresses: addressesOf(owner.master) },
-      epoch: owner?.epoch ?? 0,
+      master: owner?.master == null
+        ? announced?.master
+        : { peerId: owner.master, addresses: addressesOf(owner.master) },
+      epoch: owner?.epoch ?? announced?.epoch ?? 0,
       locked,
       ...newer == null
         ? {}

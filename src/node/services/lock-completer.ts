@@ -12,12 +12,14 @@ import type { WorkOutcome } from '../../actors/runtime/keyed-job.js'
 import type { StreamId } from '../../chain/index.js'
 import type { CatalogActor } from '../../cluster/catalog.js'
 import type { FeatureList } from '../feature-list.js'
+import type { StreamHeads } from '../../actors/sealed/stream-heads.js'
 
 /** The first check comes after a few seconds, so a working client has usually locked all partitions itself by then. */
 const SCHEDULE = { everyMs: 5_000, concurrency: 8, retry: { firstMs: 5_000, maxMs: 30_000 } }
 
 export interface LockCompleterOptions extends JobOptions {
-  readonly shards: Pick<ShardManager, 'owners' | 'changes' | 'tail' | 'isLocked'>
+  readonly shards: Pick<ShardManager, 'owners' | 'changes' | 'tail'>
+  readonly heads: Pick<StreamHeads, 'isLocked'>
   readonly catalog: Pick<CatalogActor, 'isLockOrdered' | 'whyGone'>
   readonly features: Pick<FeatureList, 'change'>
 }
@@ -41,9 +43,9 @@ export class LockCompleter extends KeyedJob<StreamId> {
   }
 
   protected async work (stream: StreamId): Promise<WorkOutcome> {
-    const { shards, features } = this.#options
+    const { heads, shards, features } = this.#options
     const owner = shards.tail(stream)
-    if (owner?.role === 'master' && !shards.isLocked(stream)) {
+    if (owner?.role === 'master' && !heads.isLocked(stream)) {
       // The seal needs no signed request, because each shard finds the admin's order in its own catalog.
       await features.change(owner, { type: 'lock' }, async () => await lock(owner, undefined))
     }

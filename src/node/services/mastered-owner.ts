@@ -8,10 +8,12 @@ import type { StreamId } from '../../chain/index.js'
 import type { CatalogActor } from '../../cluster/catalog.js'
 import type { PeerAddresses } from '../../protocols/directory/service.js'
 import type { CatalogStream } from '../components/catalog-stream.js'
+import type { StreamHeads } from '../../actors/sealed/stream-heads.js'
 
 export interface MasteredOwnerOptions {
   readonly cluster: StreamId
-  readonly shards: Pick<ShardManager, 'tail' | 'isLocked'>
+  readonly shards: Pick<ShardManager, 'tail'>
+  readonly heads: Pick<StreamHeads, 'isLocked'>
   readonly catalog: Pick<CatalogActor, 'byStream'>
   readonly catalogStream: Pick<CatalogStream, 'catchUp'>
   readonly members: Pick<Members, 'addressesOf'>
@@ -26,7 +28,7 @@ export interface MasteredOwnerOptions {
  * @throws {InvalidArgumentError} for the catalog
  */
 export async function masteredOwner (
-  { shards, catalog, catalogStream, cluster, members, findMaster }: MasteredOwnerOptions,
+  { heads, shards, catalog, catalogStream, cluster, members, findMaster }: MasteredOwnerOptions,
   stream: StreamId,
   caller: string,
   what: string
@@ -36,7 +38,7 @@ export async function masteredOwner (
     throw internalStreamError(CATALOG_NAME, what)
   }
   if (owner == null) {
-    if (shards.isLocked(stream)) {
+    if (heads.isLocked(stream)) {
       throw new StreamLockedError(stream)
     }
     if (catalog.byStream(stream) == null) {

@@ -139,6 +139,29 @@ export class SealWalk {
     }
   }
 
+  /**
+   * Yields the segments before a proven one, the newest first, down to a number above 0. No signature is needed,
+   * because each descriptor has the id of its predecessor, and that id is the hash of the seal that names it.
+   *
+   * @throws {StreamUnavailableError} if no peer has the seals
+   */
+  async *backFrom (known: KnownSegment, least: number, signal: AbortSignal): AsyncGenerator<DescribedSegment> {
+    const { stream } = known
+    for (let later = known.descriptor; later.number > least;) {
+      const { number, predecessor } = later
+      const limit = Math.min(PAGE_SEALS, number - least)
+      const page = await this.#anyOf(stream, signal, async (peerId, signal) => {
+        const seals = await this.#options.ask(peerId, { stream, from: number - 1 - limit, limit }, signal)
+        const named = seals.flatMap(({ frameBytes }) => namedBySeal(stream, frameBytes) ?? []).reverse()
+        const ids = [predecessor, ...named.map(({ descriptor }) => descriptor.predecessor)]
+
+        return named.length === limit && named.every(({ segment }, index) => segment === ids[index]) ? named : undefined
+      })
+      yield* page
+      later = page.at(-1)!.descriptor
+    }
+  }
+
   /** Returns undefined if too few of the known shards have signed the seal before the later segment. */
   async #skip (
     known: KnownSegment,

@@ -65,13 +65,14 @@ describe('the Kafka gateway', () => {
       logger: () => log,
       meter: { gauge: () => {}, total: () => {} },
       members: { cells: () => [] },
-      census: { count: async () => [], newestOf: () => undefined },
+      census: { count: async () => [] },
+      heads: { of: () => undefined, isLocked: () => false, isAtGenesis: () => true },
       onUnattended: new Set(),
       deadLetters: {},
       positions: new Set(),
       services: { transaction: {} },
       events: new Events(),
-      shards: { isLocked: () => true, tail: () => undefined },
+      shards: { hasLockedEnd: () => true, tail: () => undefined },
       access: {
         isFollowed: true,
         may: () => isAllowed,
@@ -122,7 +123,7 @@ describe('the Kafka gateway', () => {
   it('reports the end of a partition only after a majority has confirmed its master', async () => {
     isAllowed = true
     const endIf = async (confirm: () => Promise<void>): Promise<unknown> => {
-      const shards = { isLocked: () => false, tail: () => ({ role: 'master', dataEnd: 7, confirm }) }
+      const shards = { hasLockedEnd: () => false, tail: () => ({ role: 'master', dataEnd: 7, confirm }) }
       Object.assign(runtime, { shards, segments: { firstKept: () => undefined, newest: () => undefined } })
       const partitions = [{ partitionIndex: 0, timestamp: -1 }]
       return (await ask('ListOffsets', { topics: [{ name: 'single', partitions }] })).topics![0]!.partitions![0]
@@ -138,7 +139,7 @@ describe('the Kafka gateway', () => {
     const codesOf = async (owner: object): Promise<unknown[]> => {
       const master = { role: 'master', dataEnd: 7, commitEnd: 7, endKnown: true, ...owner }
       Object.assign(runtime, {
-        shards: { isLocked: () => false, tail: () => master },
+        shards: { hasLockedEnd: () => false, tail: () => master },
         segments: { firstKept: () => ({ height: 7 }), newest: () => undefined }
       })
       const fetch = { topic: 'single', partitions: [{ partition: 0, fetchOffset: 9 }] }
@@ -248,7 +249,7 @@ describe('the Kafka gateway', () => {
     Object.assign(runtime, {
       hub: { isUp: () => isUp },
       shards: {
-        isLocked: () => false,
+        hasLockedEnd: () => false,
         tail: () => ({ master: 'plain-node', descriptor: { shards: [], settings: {} } })
       }
     })

@@ -34,9 +34,10 @@ function runtimeWith (partitions: number, changes: object): GatewayRuntime {
       member: () => ({ number: 1 }),
       kafkaDefaults: {}
     },
-    shards: { isLocked: () => false, tail: () => undefined },
+    shards: { hasLockedEnd: () => false, tail: () => undefined },
     directory: { masterOf: () => undefined },
-    census: { count: async () => [], newestOf: () => undefined },
+    census: { count: async () => [] },
+    heads: { of: () => undefined, isAtGenesis: () => true },
     hub: { isUp: () => isUp },
     findMaster: async () => {
       isUp = true
@@ -63,7 +64,7 @@ describe('a node that describes many partitions', () => {
       described++
       return { master: 'master' }
     }
-    const runtime = runtimeWith(600, { shards: { isLocked: () => false, tail } })
+    const runtime = runtimeWith(600, { shards: { hasLockedEnd: () => false, tail } })
     const { handlers } = new Metadata(runtime, { listenersOf: () => ['master:9092'], create: async () => {} })
     const asking = ['a', 'b', 'c'].map(async client =>
       await handlers.Metadata(REQUEST, { ...SESSION, lane: new Lane(client) })
@@ -108,9 +109,10 @@ describe('the list of reassignments', () => {
         member: () => ({ number: 1 })
       },
       catalogStream: { catchUp: async () => {} },
-      shards: { isLocked: () => false, tail: () => undefined },
+      shards: { hasLockedEnd: () => false, tail: () => undefined },
       directory: { masterOf: () => undefined },
-      census: { count: async () => [], newestOf: () => ({ shards, replication: 1 }) },
+      census: { count: async () => [] },
+      heads: { of: () => ({ descriptor: { shards, settings: { replication: 1 } } }), isAtGenesis: () => true },
       hub: { isUp: () => true },
       findMaster: async () => {
         shards = [{ peerId: 'new' }]

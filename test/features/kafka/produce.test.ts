@@ -80,9 +80,9 @@ describe('Produce requests with compressed or large batches', () => {
           role: 'master',
           timeOfNextBlock: (now: number) => now,
           descriptor: { ...descriptor, settings, capacity: 64 * 1024 * 1024 }
-        }),
-        isLocked: () => false
+        })
       },
+      heads: { isLocked: () => false },
       services: {
         append: {
           place: async ({ frame }: { frame: { length: number } }) => {

@@ -8,7 +8,7 @@ import type { ContentDirectory, TailCheck, News, RecordHandler } from '../../../
 import type { SimHost } from './sim-network.js'
 
 /** chance that a gossiped record doesn't reach a node */
-const GOSSIP_LOSS = 0.2
+const GOSSIP_LOSS = Number(process.env.CATENARY_TEST_GOSSIP_LOSS ?? 0.2)
 
 /** Returns the tails that a node announces; a malicious node announces false ones. */
 async function asTold (record: Uint8Array, { network, peerId }: SimHost): Promise<Uint8Array> {

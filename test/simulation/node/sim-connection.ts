@@ -5,9 +5,12 @@
 import { ClosedError } from '../../../src/base/errors.js'
 import { random } from '../../../src/replication/random.js'
 import { SimStream } from './sim-stream.js'
+import { REPLICATE_PROTOCOL } from '../../../src/protocols/replicate/codec.js'
 import type { Timeline } from '../timeline.js'
 import type { Carrier, Endpoint, Medium } from './sim-stream.js'
 import type { Stream, StreamHandler } from '@libp2p/interface'
+
+export const NOT_SPOKEN = 'the protocol is not spoken'
 
 /** how often libp2p pings a connection; the transport ends one that is silent for twice as long */
 const PING_MS = 10_000
@@ -22,6 +25,7 @@ export interface Fabric extends Medium {
   isCut(from: string, to: string): boolean
   bytesPerMs(from: string, to: string): number
   limitedBytes: number
+  readonly olderNodes: ReadonlySet<string>
   dropped(connection: Connection): void
 }
 
@@ -195,12 +199,14 @@ export class Connection implements Carrier {
     }
     this.#streams.add(here)
     this.carry(from, () => {
-      const handle = to.handler(protocol)
+      const isTooNew = protocol === REPLICATE_PROTOCOL &&
+        [from, to].some(({ peerId }) => this.#network.olderNodes.has(peerId))
+      const handle = isTooNew ? undefined : to.handler(protocol)
       if (handle == null) {
         this.carry(to, () => {
           this.gone(here)
           here.onRefused = undefined
-          then(undefined, 'the protocol is not spoken')
+          then(undefined, NOT_SPOKEN)
         })
         return
       }

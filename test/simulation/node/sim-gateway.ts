@@ -98,7 +98,7 @@ export class SimGateway {
     const target = catalog.byName(topic)?.stream ?? ''
     const owner = shards.tail(target)
     if (owner?.role !== 'master') {
-      return { errorCode: shards.isLocked(target) ? KAFKA.policyViolation : KAFKA.notLeader }
+      return { errorCode: shards.hasLockedEnd(target) ? KAFKA.policyViolation : KAFKA.notLeader }
     }
     const builder = new FrameBuilder({ clock })
     builder.add(encodeRecord({ headers: [], value: fromText(value) }))

@@ -5,11 +5,12 @@
  * shards that are lost, come twice or overtake each other.
  */
 import { ClosedError } from '../../../src/base/errors.js'
+import { UnsupportedProtocolError } from '@libp2p/interface'
 import { Channel } from '../../../src/protocols/wire/channel.js'
 import { WINDOW_BYTES } from '../../../src/protocols/wire/window.js'
 import { random } from '../../../src/replication/random.js'
 import { DIAL_SILENCE_MS } from '../../../src/transport/patches/tcp-with-socket-cleanup.js'
-import { Connection } from './sim-connection.js'
+import { Connection, NOT_SPOKEN } from './sim-connection.js'
 import type { GateOptions } from '../../../src/protocols/wire/gate.js'
 import type { Network } from '../../../src/protocols/wire/network.js'
 import type { PeerAddresses } from '../../../src/protocols/directory/service.js'
@@ -28,6 +29,8 @@ export class SimNetwork implements Fabric {
   readonly trouble: NetworkTrouble = { loss: 0, duplication: 0, reordering: 0 }
   readonly latencyMs: number
   readonly liars = new Set<string>()
+  /** the peers that run Catenary 0.3, as far as heads go: none of their streams carries claims */
+  readonly olderNodes = new Set<string>()
   forger: string | undefined
   /** bytes that were sent in directions with a limited bandwidth */
   limitedBytes = 0
@@ -186,7 +189,11 @@ export class SimHost implements Network, Endpoint {
       const settle = (stream: SimStream | undefined, why: string): void => {
         signal.removeEventListener('abort', onAbort)
         if (stream == null) {
-          reject(new ClosedError(`Could not reach ${peerId} for ${protocol}: ${why}`))
+          reject(
+            new ClosedError(`Could not reach ${peerId} for ${protocol}: ${why}`, {
+              cause: why === NOT_SPOKEN ? new UnsupportedProtocolError() : undefined
+            })
+          )
         } else if (signal.aborted) {
           stream.abort(signal.reason as Error)
         } else {

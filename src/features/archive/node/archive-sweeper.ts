@@ -242,7 +242,7 @@ export class ArchiveSweeper extends KeyedJob<string> {
     const ownObjects = await this.own(stream, known)
     const own = groupBy(ownObjects, ({ number }) => number)
     // A node that no longer has the stream doesn't learn of its trims, and would report trimmed segments as missing.
-    const isCurrent = shards.tail(stream) != null || shards.isLocked(stream)
+    const isCurrent = shards.tail(stream) != null || shards.hasLockedEnd(stream)
     let rechecks = LISTINGS_MAX
     for (let number = segments.firstKept(stream)?.number ?? 0; number < archivedBelow && isCurrent; number++) {
       // If a segment seems to have no object, its objects are listed again with a separate request, because a long

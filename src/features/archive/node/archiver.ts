@@ -205,7 +205,7 @@ export class Archiver extends KeyedJob<StreamId> {
     const verifiable = numbers.filter(number => number + 1 < sealedBelow(this.#runtime, stream))
     // If the stream has moved to other nodes, this node verifies each object immediately after uploading it. The nodes
     // that would verify the object later have no copy of the segment, so they couldn't replace a damaged object.
-    const hasMoved = shards.tail(stream) == null && !shards.isLocked(stream)
+    const hasMoved = shards.tail(stream) == null && !shards.hasLockedEnd(stream)
     const done = new Set<number>()
     try {
       await inParallel(numbers, SEGMENTS_MAX, async number => {

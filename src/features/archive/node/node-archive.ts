@@ -156,7 +156,7 @@ export class NodeArchive {
     const { archiver, objects } = this.#neededParts
     archiver.hurry()
     const sealed = sealedBelow(this.#runtime, stream)
-    const end = below ?? (shards.isLocked(stream) ? sealed : sealed + 1)
+    const end = below ?? (shards.hasLockedEnd(stream) ? sealed : sealed + 1)
     const left = Math.max(0, end - segments.firstNeeded(stream))
     if (left !== 1 || sealed < end) {
       return left

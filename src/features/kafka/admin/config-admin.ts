@@ -64,6 +64,7 @@ type Runtime = Pick<
   | 'access'
   | 'catalog'
   | 'catalogStream'
+  | 'heads'
   | 'changeQuota'
   | 'client'
   | 'clock'

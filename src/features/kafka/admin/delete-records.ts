@@ -29,7 +29,7 @@ const TRIM_CONCURRENCY = 16
 /** the number of partitions whose confirmed starts are remembered: as many as a cluster can have */
 const CONFIRMED_MAX = 65_536
 
-type Runtime = TrimmerRuntime & Pick<GatewayRuntime, 'self' | 'access' | 'catalogStream'>
+type Runtime = TrimmerRuntime & Pick<GatewayRuntime, 'self' | 'access' | 'catalogStream' | 'heads'>
 
 type AskedPartition = ItemOf<ItemOf<RequestOf<'DeleteRecords'>['topics']>['partitions']>
 type Result = Omit<ItemOf<ItemOf<ResponseOf<'DeleteRecords'>['topics']>['partitions']>, 'partitionIndex'>
@@ -81,13 +81,13 @@ export class DeleteRecords {
   }
 
   async #move (topic: string, stream: StreamId, offset: Height): Promise<Result> {
-    const { access, catalog, catalogStream, client, self, shards } = this.#runtime
+    const { access, catalog, catalogStream, client, self, heads, shards } = this.#runtime
     if (!access.may(self, 'trim', { stream })) {
       await catalogStream.recheck() // The permission may just have been granted through another node.
     }
     const owner = shards.tail(stream)
     if (
-      shards.isLocked(stream) || !access.may(self, 'trim', { stream }) || !policyOf(catalog, topic).mayDeleteRecords
+      heads.isLocked(stream) || !access.may(self, 'trim', { stream }) || !policyOf(catalog, topic).mayDeleteRecords
     ) {
       return { errorCode: KAFKA.policyViolation }
     }

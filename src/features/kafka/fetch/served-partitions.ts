@@ -52,7 +52,9 @@ export class ServedPartitions {
    */
   find (partition: TopicPartition, session: Session, right: 'read' | 'find' = 'read'): Served | number {
     const served = this.findInAnyRole(partition, session, right)
-    if (typeof served === 'number' || served.owner?.role === 'master' || this.#runtime.shards.isLocked(served.stream)) {
+    if (
+      typeof served === 'number' || served.owner?.role === 'master' || this.#runtime.shards.hasLockedEnd(served.stream)
+    ) {
       return served
     }
 
@@ -68,7 +70,7 @@ export class ServedPartitions {
     }
     const { stream, genesis } = named
     const owner = shards.tail(stream)
-    const isLocked = shards.isLocked(stream)
+    const isLocked = shards.hasLockedEnd(stream)
     const { content = 'bytes' } = genesis.descriptor.settings
     const { hasAppendTime } = policyOf(catalog, partition.topic)
 

@@ -90,7 +90,7 @@ export class ZoneRouting {
   /** Returns a partition's result if this node shouldn't read it for the consumer now; otherwise undefined. */
   divert (stream: StreamId, offset: Height, consumer: ZonedConsumer): Found | undefined {
     const { self, shards, members } = this.#runtime
-    if (shards.isLocked(stream)) {
+    if (shards.hasLockedEnd(stream)) {
       return undefined
     }
     const owner = shards.tail(stream)
@@ -114,7 +114,7 @@ export class ZoneRouting {
     const { shards } = this.#runtime
     const isForMaster = found.error === KAFKA.offsetOutOfRange ||
       (found.error === KAFKA.kafkaStorageError && this.#isSealed(stream, offset))
-    if (!isForMaster || shards.isLocked(stream) || shards.tail(stream)?.role === 'master') {
+    if (!isForMaster || shards.hasLockedEnd(stream) || shards.tail(stream)?.role === 'master') {
       return found
     }
 

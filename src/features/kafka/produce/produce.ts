@@ -89,7 +89,10 @@ const RETRIED: readonly number[] = [
 ]
 
 type Runtime =
-  Pick<GatewayRuntime, 'catalog' | 'catalogStream' | 'access' | 'admission' | 'shards' | 'segments' | 'clock'> &
+  Pick<
+    GatewayRuntime,
+    'catalog' | 'catalogStream' | 'access' | 'admission' | 'heads' | 'shards' | 'segments' | 'clock'
+  > &
   Pick<GatewayRuntime, 'evictedProducers' | 'refusals'> &
   {
     readonly services: Pick<GatewayRuntime['services'], 'append'>
@@ -638,9 +641,9 @@ export class Produce {
   }
 
   #ownerOf (stream: StreamId): SegmentOwner {
-    const { shards } = this.#runtime
+    const { heads, shards } = this.#runtime
     const owner = shards.tail(stream)
-    if (shards.isLocked(stream)) {
+    if (heads.isLocked(stream)) {
       throw new StreamLockedError(stream)
     }
     if (owner?.role !== 'master') {

@@ -16,7 +16,7 @@ import type { Configs, DescribedConfig } from '../topics/topic-configs.js'
 /** the topic config by which a topic's admin agrees that the nodes write dead letters to the topic */
 const ACCEPTS_DEAD_LETTERS = 'errors.deadletterqueue.group.enable'
 
-type Runtime = Pick<GatewayRuntime, 'self' | 'access' | 'catalog' | 'catalogStream' | 'refusals' | 'shards'>
+type Runtime = Pick<GatewayRuntime, 'self' | 'access' | 'catalog' | 'catalogStream' | 'refusals' | 'heads' | 'shards'>
 
 /** Returns the configs that apply to a share group: those that are set, and the defaults of the others. */
 export function describeShareConfigs (catalog: Runtime['catalog'], group: string): DescribedConfig[] {
@@ -88,7 +88,10 @@ function checkDeadLetterTopic (runtime: Runtime, group: string, topic: string, s
 }
 
 /** Returns why dead letters can't be written to a topic, and what to do; undefined if they can. */
-export function whyUnfitForDeadLetters ({ access, catalog, self, shards }: Runtime, topic: string): string | undefined {
+export function whyUnfitForDeadLetters (
+  { access, catalog, self, heads, shards }: Runtime,
+  topic: string
+): string | undefined {
   const whole = partitionOf(catalog, topic, 0)
   if (whole == null) {
     return `it doesn't exist. Create it with the config ${ACCEPTS_DEAD_LETTERS}=true`
@@ -115,7 +118,7 @@ export function whyUnfitForDeadLetters ({ access, catalog, self, shards }: Runti
   if (!isStreamName(origins)) {
     return 'its name is too long. Use a topic with a shorter name'
   }
-  if (whole.isLockOrdered === true || shards.isLocked(stream)) {
+  if (whole.isLockOrdered === true || heads.isLocked(stream)) {
     return 'it is locked. Use another topic'
   }
   if (!access.may(self, 'append', { stream }) || !access.may(self, 'erase', { stream })) {

@@ -225,7 +225,7 @@ export class LeaderLink implements LinkedMember {
     const { id } = this.#options.source
     const owner = shards.tail(id)
 
-    return shards.isLocked(id) || (owner != null && await isConfirmedLeader(owner))
+    return shards.hasLockedEnd(id) || (owner != null && await isConfirmedLeader(owner))
   }
 
   async #inTime<T> (work: (signal: AbortSignal) => Promise<T>): Promise<T> {

@@ -120,10 +120,10 @@ export class LedPartitions {
       if (partition.link.locks.countLocked() > 0 || partition.link.waiting.size > 0) {
         led.usedMs = nowMs
       }
-      if (shards.tail(stream)?.role === 'master' || shards.isLocked(stream)) {
+      if (shards.tail(stream)?.role === 'master' || shards.hasLockedEnd(stream)) {
         led.ledMs = nowMs
       }
-      const idleMs = shards.isLocked(stream) ? LOCKED_IDLE_MS : IDLE_MS
+      const idleMs = shards.hasLockedEnd(stream) ? LOCKED_IDLE_MS : IDLE_MS
       if (nowMs - led.usedMs >= idleMs || nowMs - led.ledMs >= REPLACED_MS) {
         void this.#leave(key, led)
       } else {

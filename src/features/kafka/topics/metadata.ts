@@ -13,9 +13,8 @@ import { replicasOf } from './replicas.js'
 import { splitAddress } from '../../../node/start/listener.js'
 import { awaitPartitions, clusterOperations, mayUseTopic, partitionsIn, topicOperations } from './topic-access.js'
 import { allTopics, isReserved, isTopicId, isTopicName, partitionsOf, topicById, topicId } from './topics.js'
-import type { Shard, StreamId } from '../../../chain/index.js'
+import type { Descriptor, Shard, StreamId } from '../../../chain/index.js'
 import type { RequestOf, ResponseOf } from '../wire/apis.js'
-import type { NewestListed } from '../../redundancy/protocol/redundancy.pb.js'
 import type { Replicas } from './replicas.js'
 import type { GatewayRuntime } from '../runtime.js'
 import type { ItemOf } from '../wire/schema.js'
@@ -55,7 +54,8 @@ type Runtime = Pick<
   | 'catalogStream'
   | 'census'
   | 'clock'
-  | 'shards'
+  | 'heads' |
+  'shards'
   | 'directory'
   | 'findMaster'
   | 'hub'
@@ -133,8 +133,8 @@ export class Metadata {
   }
 
   #knownLeaderOf (stream: string): string | undefined {
-    const { self, shards, catalog, clock, directory } = this.#runtime
-    if (shards.isLocked(stream)) {
+    const { self, shards, heads, catalog, clock, directory } = this.#runtime
+    if (shards.hasLockedEnd(stream)) {
       return self // A locked stream has no master, and any node can read it.
     }
     const owner = shards.tail(stream)
@@ -143,7 +143,7 @@ export class Metadata {
     }
     const known = owner?.master ?? directory.masterOf(stream)?.peerId
     const { descriptor, createdAt = 0 } = catalog.byStream(stream)?.genesis ?? {}
-    if (known == null && clock.nowMicros() - createdAt < NEW_MICROS) {
+    if (known == null && clock.nowMicros() - createdAt < NEW_MICROS && heads.isAtGenesis(stream)) {
       return descriptor?.shards[descriptor.master]?.peerId
     }
 
@@ -152,21 +152,11 @@ export class Metadata {
 
   /** Returns the shards of a partition's newest segment, as far as this node knows. */
   shardsOf (named: NamedStream): readonly Shard[] {
-    return this.#newestOf(named).shards
+    return this.#headOf(named).shards
   }
 
-  /**
-   * Returns a partition's newest segment. That is the segment that its master has announced, or the segment that the
-   * last count of its copies has found, whichever is newer.
-   */
-  #newestOf ({ stream, genesis: { descriptor } }: NamedStream): Pick<NewestListed, 'shards' | 'replication'> {
-    const announced = this.#runtime.census.newestOf(stream)
-    const counted = this.counts.get(stream)?.newest
-    if (counted != null && counted.baseHeight >= (announced?.baseHeight ?? 0)) {
-      return counted
-    }
-
-    return announced ?? { shards: descriptor.shards, replication: descriptor.settings.replication }
+  #headOf ({ stream, genesis }: NamedStream): Descriptor {
+    return (this.#runtime.heads.of(stream) ?? genesis).descriptor
   }
 
   /** Returns the ids by which Kafka clients know these nodes. */
@@ -443,7 +433,7 @@ export class Metadata {
   /** Describes the replicas of a partition by the last count of its copies. */
   replicasOf (named: NamedStream, leader: string | undefined): Replicas {
     const { members } = this.#runtime
-    const { shards, replication } = this.#newestOf(named)
+    const { shards, settings: { replication } } = this.#headOf(named)
 
     return replicasOf({
       shards,

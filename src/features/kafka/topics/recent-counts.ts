@@ -29,11 +29,11 @@ interface Counted {
 }
 
 export class RecentCounts {
-  readonly #runtime: Pick<GatewayRuntime, 'census' | 'clock'>
+  readonly #runtime: Pick<GatewayRuntime, 'census' | 'heads' | 'clock'>
   readonly #counted = lruCache<StreamId, Counted>(REMEMBERED_MAX)
   readonly #counting = new Map<StreamId, Promise<unknown>>()
 
-  constructor (runtime: Pick<GatewayRuntime, 'census' | 'clock'>) {
+  constructor (runtime: Pick<GatewayRuntime, 'census' | 'heads' | 'clock'>) {
     this.#runtime = runtime
   }
 
@@ -87,7 +87,7 @@ export class RecentCounts {
   }
 
   #isRecent (stream: StreamId): boolean {
-    const { census, clock } = this.#runtime
+    const { heads, clock } = this.#runtime
     const counted = this.#counted.get(stream)
     if (counted == null) {
       return false
@@ -100,6 +100,6 @@ export class RecentCounts {
     const inSync = nodes.filter(({ hasNewest }) => hasNewest)
 
     return ageMs < SHORT_FOR_MS ||
-      (shortSegments === 0 && areOnSameNodes(inSync, census.newestOf(stream)?.shards ?? []))
+      (shortSegments === 0 && areOnSameNodes(inSync, heads.of(stream)?.descriptor.shards ?? []))
   }
 }

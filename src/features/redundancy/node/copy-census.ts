@@ -4,11 +4,11 @@ import { COUNTED_MAX } from '../../../chain/pb/options.pb.js'
 import { dialCalls } from '../../../protocols/wire/calls.js'
 import { REDUNDANCY } from '../protocol/calls.js'
 import { countCopies } from '../count-copies.js'
-import { inventoryOf } from './inventory.js'
+import { inventoryOf, newestListedOf } from './inventory.js'
 import type { Shard, StreamId } from '../../../chain/index.js'
 import type { Core } from '../../../node/feature.js'
 import type { DialerOf } from '../../../protocols/wire/calls.js'
-import type { CopyCount, NewestListed, StreamInventory } from '../protocol/redundancy.pb.js'
+import type { CopyCount, StreamInventory } from '../protocol/redundancy.pb.js'
 import type { Answer, CountedStream } from '../count-copies.js'
 import type { InventoryOptions } from './inventory.js'
 
@@ -19,7 +19,7 @@ export type CopyCensusOptions =
   & InventoryOptions
   & Pick<
     Core,
-    'self' | 'cluster' | 'catalog' | 'directory' | 'members' | 'peers' | 'storage' | 'network' | 'addressesOf' | 'log'
+    'self' | 'catalog' | 'heads' | 'members' | 'peers' | 'storage' | 'network' | 'addressesOf' | 'log'
   >
 
 /** A stream whose copies are being counted. */
@@ -69,27 +69,6 @@ export class CopyCensus {
     return streams.flatMap(stream => inventoryOf(stream, this.#options) ?? [])
   }
 
-  /**
-   * Returns the newest segment of a stream that this node has heard of; undefined if the catalog doesn't name the
-   * stream.
-   */
-  newestOf (stream: StreamId): NewestListed | undefined {
-    const { catalog, cluster, directory, segments } = this.#options
-    const genesis = stream === cluster ? catalog.state.genesis : catalog.byStream(stream)?.genesis
-    if (genesis == null) {
-      return undefined
-    }
-    const { number, baseHeight, shards, settings: { replication } } = segments.newest(stream) ?? genesis.descriptor
-    const isOutdated = (directory.cache.tailOf(stream)?.baseHeight ?? 0) > baseHeight
-    const tail = isOutdated ? directory.cache.readTail(stream) : undefined
-
-    // A tail record, the master's announcement of its open segment, has no settings, so the number of its shards stands
-    // in for the replication. That value is only used if none of the shards answers.
-    return tail == null
-      ? { number, baseHeight, shards, replication }
-      : { number: tail.number, baseHeight: tail.baseHeight, shards: tail.shards, replication: tail.shards.length }
-  }
-
   #subjectOf (stream: StreamId): Subject | undefined {
     const own = this.#tallyOf(stream)
     const companion = this.#options.catalog.companionOf(stream)
@@ -98,8 +77,9 @@ export class CopyCensus {
   }
 
   #tallyOf (stream: StreamId): Tally | undefined {
-    const { catalog } = this.#options
-    const newest = this.newestOf(stream)
+    const { catalog, heads } = this.#options
+    const head = heads.of(stream)
+    const newest = head && newestListedOf(head.descriptor)
     const name = catalog.ownNameOf(stream) ?? catalog.state.genesis.descriptor.settings.name
 
     return newest &&

@@ -17,13 +17,10 @@ import type { Allowance } from '../../../actors/lifecycle/change-rules.js'
 import type { WorkOutcome } from '../../../actors/runtime/keyed-job.js'
 import type { Descriptor, StreamId } from '../../../chain/index.js'
 import type { Core } from '../../../node/feature.js'
-import type { CopyCensus } from './copy-census.js'
 
 const SCHEDULE = { everyMs: 2_000, concurrency: 4, retry: { firstMs: 2_000, maxMs: 60_000 } }
 
-export type InheritedReplicationOptions =
-  & Pick<Core, 'catalog' | 'client' | 'shards' | 'clock' | 'log'>
-  & { readonly census: Pick<CopyCensus, 'newestOf'> }
+export type InheritedReplicationOptions = Pick<Core, 'catalog' | 'client' | 'heads' | 'shards' | 'clock' | 'log'>
 
 export class InheritedReplication extends KeyedJob<StreamId> {
   readonly #options: InheritedReplicationOptions
@@ -66,10 +63,12 @@ export class InheritedReplication extends KeyedJob<StreamId> {
   }
 
   protected *due (): Iterable<StreamId> {
-    const { census } = this.#options
+    const { heads } = this.#options
     for (const { stream, descriptor } of this.#internal.owners()) {
       const parent = this.#parentOf(descriptor)
-      if (parent != null && (census.newestOf(parent)?.replication ?? 0) > descriptor.settings.replication) {
+      if (
+        parent != null && (heads.of(parent)?.descriptor.settings.replication ?? 0) > descriptor.settings.replication
+      ) {
         yield stream
       }
     }

@@ -1,9 +1,9 @@
 /** Reports what this node has of a stream. */
 import { joined, without } from '../../../chain/heights.js'
 import type { SegmentOwner } from '../../../actors/shard/segment-owner.js'
-import type { Height, StreamId, Timestamp } from '../../../chain/index.js'
+import type { Descriptor, Height, StreamId, Timestamp } from '../../../chain/index.js'
 import type { Core } from '../../../node/feature.js'
-import type { OpenShard, StreamInventory } from '../protocol/redundancy.pb.js'
+import type { NewestListed, OpenShard, StreamInventory } from '../protocol/redundancy.pb.js'
 
 /**
  * A shard counts as a copy unless it lacks a committed block that is older than this, in microseconds. This tolerance
@@ -33,17 +33,19 @@ export function inventoryOf (stream: StreamId, options: InventoryOptions): Strea
     }
   }
 
-  const { number, baseHeight, settings: { replication } } = newest
-
   return {
     stream,
-    newest: { number, baseHeight, shards: newest.shards, replication },
+    newest: newestListedOf(newest),
     firstKept: segments.firstKept(stream)?.number ?? 0,
     settledEnd: settledEndOf(stream, options),
     sealed: joined(sealed.sort((a, b) => a.from - b.from)),
     open,
     hasMoved: segments.hasMoved(stream)
   }
+}
+
+export function newestListedOf ({ number, baseHeight, shards, settings: { replication } }: Descriptor): NewestListed {
+  return { number, baseHeight, shards, replication }
 }
 
 /** Returns the height below which every copy must have a stream's blocks, as far as this node knows. */

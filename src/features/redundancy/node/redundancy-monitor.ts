@@ -85,7 +85,7 @@ export class RedundancyMonitor extends Job {
     if (last == null || kindOf(segments.newest(stream)?.settings.name ?? '').holds === 'survivors') {
       return false
     }
-    if (!shards.isLocked(stream)) {
+    if (!shards.hasLockedEnd(stream)) {
       return shards.tail(stream)?.role === 'master'
     }
     const first = segments.holdersOf(last, members.cells()).find(({ peerId }) => peerId === self || peers.isUp(peerId))

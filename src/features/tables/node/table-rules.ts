@@ -13,17 +13,17 @@ const SEALS_TIMEOUT_MS = 15_000
 
 export interface KeyIndexObstacles {
   readonly catalog: Pick<Core['catalog'], 'byStream' | 'allStreams' | 'partitionsOf' | 'archivedBelow'>
-  readonly shards: Pick<Core['shards'], 'isLocked'>
+  readonly heads: Pick<Core['heads'], 'isLocked'>
 }
 
 /**
  * Returns true if a stream can still get a key index. It can't if it is locked, if it requires signatures, if
  * partitions were added to it, or if any of its partitions was ever archived.
  */
-export function mayGetKeyIndex ({ catalog, shards }: KeyIndexObstacles, stream: StreamId): boolean {
+export function mayGetKeyIndex ({ catalog, heads }: KeyIndexObstacles, stream: StreamId): boolean {
   const named = catalog.byStream(stream)
 
-  return named != null && !shards.isLocked(stream) && named.genesis.descriptor.settings.requireSignatures !== true &&
+  return named != null && !heads.isLocked(stream) && named.genesis.descriptor.settings.requireSignatures !== true &&
     !hasGrown(catalog.allStreams, named) &&
     catalog.partitionsOf(named.genesis.partitionOf ?? stream).every(one => catalog.archivedBelow(one.stream) === 0)
 }

@@ -20,6 +20,7 @@ import type { CoreClient } from '../../../client/core-client.js'
 import type { CatalogActor, NamedStream } from '../../../cluster/catalog.js'
 import type { CleanPart } from '../protocol/transaction.pb.js'
 import type { Storage } from '../../../storage/segment-store.js'
+import type { StreamHeads } from '../../../actors/sealed/stream-heads.js'
 
 const LOOK_EVERY_MS = 5_000
 
@@ -31,7 +32,7 @@ export interface ResidueEraserOptions {
   readonly segments: Pick<SegmentList, 'get'>
   readonly shards: Pick<ShardManager, 'owners'>
   readonly trimmer: Pick<Trimmer, 'removeTrimmed'>
-  readonly learnTrims: (stream: StreamId) => Promise<unknown>
+  readonly heads: Pick<StreamHeads, 'confirm'>
   readonly events: Pick<Events<{ 'erasure:due': unknown, 'segment:held': { readonly segment: SegmentId } }>, 'on'>
   readonly clock: Clock
   readonly log: Logger
@@ -83,7 +84,7 @@ export class ResidueEraser extends KeyedJob<StreamId> {
   }
 
   protected async work (coordinator: StreamId, signal: AbortSignal): Promise<WorkOutcome> {
-    const { catalog, client, storage, trimmer, learnTrims } = this.#options
+    const { catalog, client, storage, trimmer, heads } = this.#options
     const asOf = catalog.end
     const part = (await this.#oldestSegments()).has(coordinator)
       ? await callMaster(
@@ -93,7 +94,7 @@ export class ResidueEraser extends KeyedJob<StreamId> {
         signal
       )
       : { asOf, from: Infinity, held: [] }
-    await learnTrims(coordinator) // This node doesn't see the trim if the stream has moved away from it.
+    await heads.confirm(coordinator) // The stream may have moved away from this node before the trim.
     await trimmer.removeTrimmed(new Set([coordinator]))
     for (const { name, header } of await storage.quarantined()) {
       if (header?.stream === coordinator && header.descriptor.number < part.from && part.from < Infinity) {

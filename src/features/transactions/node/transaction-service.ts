@@ -59,6 +59,7 @@ import type { CoordinatorTrimmerOptions } from './coordinator-trimmer.js'
 import type { NativeCommitOptions } from './native-commit.js'
 import type { TransactionCoordinatorOptions } from './transaction-coordinator.js'
 import type { GroupAcks } from '../../groups/rules/pb/group.pb.js'
+import type { StreamHeads } from '../../../actors/sealed/stream-heads.js'
 
 const SEGMENT_BYTES = 32 * 1024 * 1024
 /**
@@ -102,7 +103,8 @@ const FENCE_RETRY_MS_MAX = 2_000
 export type NodeTransactionServiceOptions = NativeCommitOptions & CoordinatorTrimmerOptions & {
   readonly catalog: Pick<CatalogActor, 'byName' | 'whyGone' | 'reached' | 'lastDue'>,
   readonly catalogStream: Pick<CatalogStream, 'catchUp'>,
-  readonly shards: Pick<ShardManager, 'isLocked' | 'accounts'>,
+  readonly shards: Pick<ShardManager, 'accounts'>,
+  readonly heads: Pick<StreamHeads, 'isLocked'>,
   readonly quota: TransactionCoordinatorOptions['quota'],
   readonly pressure: TransactionCoordinatorOptions['pressure'],
   readonly services: { readonly group: Pick<NodeGroupService, 'checkUnhandled' | 'acknowledgeBlocks'> },
@@ -324,13 +326,13 @@ export class NodeTransactionService implements TransactionService {
   }
 
   async checkTarget (stream: StreamId, peer: string): Promise<TargetFormat> {
-    const { shards } = this.#options
+    const { heads, shards } = this.#options
     const owner = shards.tail(stream)
     if (owner?.role === 'master') {
       // This node may have been replaced by another master, which may have begun to lock the stream.
       await owner.confirm(PATIENCE_MS)
     }
-    if (shards.isLocked(stream) || this.#locking.has(stream)) {
+    if (heads.isLocked(stream) || this.#locking.has(stream)) {
       throw new StreamLockedError(stream)
     }
     if (owner?.role !== 'master') {
@@ -348,10 +350,10 @@ export class NodeTransactionService implements TransactionService {
   }
 
   async chargeTarget ({ coordinator, target, staged, more }: ChargeRequest, peer: string): Promise<void> {
-    const { shards } = this.#options
+    const { heads, shards } = this.#options
     const owner = shards.tail(target)
     if (owner?.role !== 'master') {
-      throw shards.isLocked(target) ? new StreamLockedError(target) : await this.#notMaster(target, peer)
+      throw heads.isLocked(target) ? new StreamLockedError(target) : await this.#notMaster(target, peer)
     }
     await shards.accounts.stage(owner, coordinator, staged, more)
   }
@@ -381,7 +383,7 @@ export class NodeTransactionService implements TransactionService {
    * @throws {NotMasterError} if this node wasn't the stream's master throughout
    */
   async closingFor<T> (target: StreamId, lock: () => Promise<T>): Promise<T> {
-    const { shards } = this.#options
+    const { heads, shards } = this.#options
     const { segment, epoch } = shards.tail(target) ?? {}
     this.#locking.add(target)
     await this.#callCoordinators('closeTarget', { target })
@@ -390,7 +392,7 @@ export class NodeTransactionService implements TransactionService {
       throw new NotMasterError(target)
     }
     const result = await lock()
-    if (shards.isLocked(target)) {
+    if (heads.isLocked(target)) {
       this.#locking.delete(target)
     }
 

@@ -30,6 +30,7 @@ import type { DirtyPart, DirtySegment } from '../../rules/schedule.js'
 import type { Storage } from '../../../../storage/segment-store.js'
 import type { CompactionOrder, CompactionRunOptions } from './compaction-run.js'
 import type { CompactionResult } from '../../protocol/compaction.pb.js'
+import type { StreamHeads } from '../../../../actors/sealed/stream-heads.js'
 
 const LOOK_EVERY_MS = 10_000
 const CONFIRM_TIMEOUT_MS = 5_000
@@ -53,7 +54,8 @@ const SHRINKS_TO = 0.75
 
 export interface CompactorOptions extends CompactionRunOptions {
   readonly storage: CompactionRunOptions['storage'] & Pick<Storage, 'fileBytes'>
-  readonly shards: Pick<ShardManager, 'tail' | 'owners' | 'changes' | 'owner' | 'untilSealIsKnown' | 'isLocked'>
+  readonly shards: Pick<ShardManager, 'tail' | 'owners' | 'changes' | 'owner' | 'untilSealIsKnown'>
+  readonly heads: Pick<StreamHeads, 'isLocked'>
   readonly catalog: CompactionRunOptions['catalog'] & KeyIndexObstacles['catalog']
   readonly segments: Pick<SegmentList, 'of'>
   readonly clockCheck: Pick<ClockCheck, 'confirm'>

@@ -10,7 +10,7 @@ import type { Core } from '../../../../node/feature.js'
 
 const LOOKUPS_AT_ONCE = 8
 
-export type MissedCompactionsOptions = Pick<Core, 'catalog' | 'events' | 'learnTrims' | 'sealedSegments' | 'shards'>
+export type MissedCompactionsOptions = Pick<Core, 'catalog' | 'events' | 'heads' | 'sealedSegments' | 'shards'>
 
 export class MissedCompactions {
   readonly #options: MissedCompactionsOptions
@@ -38,18 +38,18 @@ export class MissedCompactions {
   }
 
   #mustAsk (stream: StreamId, due: Height): boolean {
-    const { sealedSegments, shards } = this.#options
-    const isInformed = shards.takesPart(stream) || shards.isLocked(stream) || (this.#askedAt.get(stream) ?? 0) > due
+    const { heads, sealedSegments, shards } = this.#options
+    const isInformed = shards.takesPart(stream) || heads.isLocked(stream) || (this.#askedAt.get(stream) ?? 0) > due
 
     return !isInformed && sealedSegments.held.of(stream).length > 0
   }
 
   /** Never rejects. After a failed lookup, the next call of `left` asks again. */
   async #ask (streams: readonly StreamId[]): Promise<void> {
-    const { catalog: { end }, learnTrims } = this.#options
+    const { catalog: { end }, heads } = this.#options
     this.#isAsking = true
     await inParallel(streams, LOOKUPS_AT_ONCE, async stream => {
-      if (await learnTrims(stream)) {
+      if (await heads.confirm(stream)) {
         this.#askedAt.set(stream, end)
       }
     })

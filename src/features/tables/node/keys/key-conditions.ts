@@ -40,7 +40,8 @@ const ATTEMPTS_MAX = 16
 export interface KeyConditionsOptions {
   readonly keyIndexer: Pick<KeyIndexer, 'open'>
   readonly keySearch: Pick<KeySearch, 'find'>
-  readonly shards: Pick<ShardManager, 'tail' | 'owner'> & KeyIndexObstacles['shards']
+  readonly shards: Pick<ShardManager, 'tail' | 'owner'>
+  readonly heads: KeyIndexObstacles['heads']
   readonly catalog: Pick<ShardCatalog, 'dueErasures'> & KeyIndexObstacles['catalog']
 }
 

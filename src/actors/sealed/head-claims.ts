@@ -1,0 +1,202 @@
+/**
+ * Exchanges claims about the heads of streams with the other nodes. A node claims the head of each stream of which it
+ * has data. The claims travel in the heartbeats of each pair's stream: all of them when that stream opens, and then
+ * those that have changed. So a seal causes no message, and no node depends on a single one.
+ *
+ * A claim proves nothing. It only tells the `StreamReconciler` that there are seals to ask for.
+ */
+import { HEAD_CLAIMS_MAX, STREAMS_MAX } from '../../chain/pb/options.pb.js'
+import { forgetPurged } from '../runtime/forget-purged.js'
+import { isBeyond, positionOf } from './stream-heads.js'
+import type { Events } from '../../base/events.js'
+import type { SegmentId, StreamId } from '../../chain/index.js'
+import type { ClaimExchange, HeadClaim, HeadClaimPage } from '../../protocols/replicate/service.js'
+import type { ShardPeers } from '../ports.js'
+import type { SealedSegments } from './sealed-segments.js'
+import type { SegmentList } from './segment-list.js'
+import type { Head, StreamHeads, StreamHeadsEvents } from './stream-heads.js'
+
+const NO_CLAIMS: ReadonlyMap<string, HeadClaim> = new Map()
+
+export interface HeadClaimsEvents {
+  /** another node claims a later head of the stream than this node has proven */
+  'head:claimed': StreamId
+}
+
+export interface HeadClaimsOptions {
+  /** peer id of this node */
+  readonly self: string
+  readonly heads: Pick<StreamHeads, 'of'>
+  readonly segments: Pick<SegmentList, 'has' | 'sameSince'>
+  readonly sealedSegments: Pick<SealedSegments, 'held' | 'record'>
+  readonly shards: { ownersOf(stream: StreamId): readonly unknown[] }
+  readonly peers: Pick<ShardPeers, 'isUp'>
+  readonly events: Events<
+    & HeadClaimsEvents
+    & StreamHeadsEvents
+    & { 'segment:held': { readonly segment: SegmentId }, 'stream:purged': StreamId }
+  >
+}
+
+/** The state of the exchange with one node. It ends with the pair's stream. */
+interface Exchange {
+  /** the streams whose claims that node hasn't got yet */
+  readonly unsent: Set<StreamId>
+  /** true once that node has got the last of this node's first claims */
+  hasToldAll: boolean
+  /** true once this node has got the last of that node's first claims */
+  hasHeardAll: boolean
+  /** the streams for which a claim of that node is kept */
+  readonly claimed: Set<StreamId>
+}
+
+export class HeadClaims implements ClaimExchange {
+  readonly #options: HeadClaimsOptions
+  readonly #exchanges = new Map<string, Exchange>()
+  readonly #own = new Map<StreamId, HeadClaim>()
+  /** the streams whose own claims may be outdated */
+  readonly #changed = new Set<StreamId>()
+  /** the other nodes' claims that aren't proven yet, by stream and by node */
+  readonly #others = new Map<StreamId, Map<string, HeadClaim>>()
+
+  constructor (options: HeadClaimsOptions) {
+    this.#options = options
+    const { events } = options
+    forgetPurged(events, this.#own)
+    events.on('stream:purged', stream => this.#drop(stream, () => true))
+    events.on('head:changed', stream => {
+      this.#changed.add(stream)
+      this.#dropProven(stream)
+    })
+    events.on('segment:held', ({ segment }) => {
+      const stream = options.sealedSegments.record(segment)?.stream
+      if (stream != null) {
+        this.#changed.add(stream)
+      }
+    })
+  }
+
+  /** Returns the claims of connected nodes that go beyond a head, by node. */
+  beyond (head: Head): ReadonlyMap<string, HeadClaim> {
+    const claims = this.#others.get(head.stream)
+
+    return claims == null ? NO_CLAIMS : new Map([...claims].filter(([, claim]) => isBeyond(claim, head)))
+  }
+
+  /** Returns true if this node has all claims of a connected node, as of a moment ago. */
+  hasHeard (peer: string): boolean {
+    return this.#exchanges.get(peer)?.hasHeardAll === true
+  }
+
+  /** Returns true for a connected node of Catenary 0.3, which makes no claims. */
+  isSilent (peer: string): boolean {
+    return this.#options.peers.isUp(peer) && !this.#exchanges.has(peer)
+  }
+
+  begin (peer: string): void {
+    this.end(peer)
+    const unsent = new Set(this.#own.keys())
+    this.#exchanges.set(peer, { unsent, hasToldAll: false, hasHeardAll: false, claimed: new Set() })
+  }
+
+  end (peer: string): void {
+    for (const stream of this.#exchanges.get(peer)?.claimed ?? []) {
+      this.#drop(stream, (_, claimant) => claimant === peer)
+    }
+    this.#exchanges.delete(peer)
+  }
+
+  isBehind (peer: string): boolean {
+    const exchange = this.#exchanges.get(peer)
+
+    return exchange != null && (!exchange.hasToldAll || exchange.unsent.size > HEAD_CLAIMS_MAX)
+  }
+
+  next (peer: string): HeadClaimPage | undefined {
+    this.#renewOwn()
+    const exchange = this.#exchanges.get(peer)
+    if (exchange == null || (exchange.hasToldAll && exchange.unsent.size === 0)) {
+      return undefined
+    }
+    const claims: HeadClaim[] = []
+    for (const stream of exchange.unsent) {
+      exchange.unsent.delete(stream)
+      const claim = this.#own.get(stream)
+      if (claim != null && claims.push(claim) === HEAD_CLAIMS_MAX) {
+        break
+      }
+    }
+    const isLast = exchange.unsent.size === 0
+    exchange.hasToldAll ||= isLast
+
+    return { claims, isLast }
+  }
+
+  receive (peer: string, { claims, isLast }: HeadClaimPage): void {
+    const { heads, events } = this.#options
+    const exchange = this.#exchanges.get(peer)
+    if (exchange == null) {
+      return
+    }
+    for (const claim of claims) {
+      const { stream } = claim
+      const head = heads.of(stream)
+      this.#drop(stream, (_, claimant) => claimant === peer)
+      // The claim of an unknown stream is kept, because the other node may have read more of the catalog.
+      if ((head == null || isBeyond(claim, head)) && exchange.claimed.size < STREAMS_MAX) {
+        exchange.claimed.add(stream)
+        this.#others.set(stream, (this.#others.get(stream) ?? new Map<string, HeadClaim>()).set(peer, claim))
+        events.emit('head:claimed', stream)
+      }
+    }
+    exchange.hasHeardAll ||= isLast
+  }
+
+  #renewOwn (): void {
+    for (const stream of this.#changed) {
+      const claim = this.#claimOf(stream)
+      const before = this.#own.get(stream)
+      if (claim == null) {
+        this.#own.delete(stream)
+      } else if (claim.baseHeight !== before?.baseHeight || claim.isLocked !== before.isLocked) {
+        this.#own.set(stream, claim)
+        this.#exchanges.forEach(({ unsent }) => unsent.add(stream))
+      }
+    }
+    this.#changed.clear()
+  }
+
+  /** Returns undefined if the genesis says it all, or if this node has no data of the stream and needn't prove it. */
+  #claimOf (stream: StreamId): HeadClaim | undefined {
+    const { self, heads, segments, sealedSegments, shards } = this.#options
+    const head = segments.has(stream) ? heads.of(stream) : undefined
+    if (head == null || (head.descriptor.number === 0 && !head.isLocked)) {
+      return undefined
+    }
+    const hasData = head.descriptor.shards.some(({ peerId }) => peerId === self) ||
+      sealedSegments.held.of(stream).length > 0 || shards.ownersOf(stream).length > 0
+    const keptFrom = head.descriptor.firstKept?.number ?? 0
+
+    return hasData ? { stream, ...positionOf(head), keptFrom, sameSince: segments.sameSince(stream) } : undefined
+  }
+
+  #dropProven (stream: StreamId): void {
+    const head = this.#others.has(stream) ? this.#options.heads.of(stream) : undefined
+    if (head != null) {
+      this.#drop(stream, claim => !isBeyond(claim, head))
+    }
+  }
+
+  #drop (stream: StreamId, matches: (claim: HeadClaim, peer: string) => boolean): void {
+    const claims = this.#others.get(stream)
+    for (const [peer, claim] of claims ?? []) {
+      if (matches(claim, peer)) {
+        claims!.delete(peer)
+        this.#exchanges.get(peer)!.claimed.delete(stream)
+      }
+    }
+    if (claims?.size === 0) {
+      this.#others.delete(stream)
+    }
+  }
+}

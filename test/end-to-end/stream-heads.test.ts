@@ -1,0 +1,284 @@
+/** Trims, locks, moves and settings reach every node without gossip. */
+import { expect } from 'chai'
+import { POLL_EVERY_MS } from '../../src/actors/maintenance/head-poller.js'
+import { eventually, failureOf } from '../cluster/eventually.js'
+import { collect } from '../cluster/keyed-records.js'
+import { VirtualCluster } from '../cluster/virtual-cluster.js'
+import type { Client, Stream } from '../../src/api/surface.js'
+import type { ReadRequest } from '../../src/protocols/read/service.js'
+import type { NodeRuntime } from '../../src/node/runtime.js'
+import type { VirtualOptions } from '../cluster/virtual-cluster.js'
+
+/** the time in which a claim arrives and is proven, in virtual ms */
+const NEWS_MS = 500
+const TRIM_DELAY_MS = 1_000
+const SEGMENT_BYTES = 64 * 1024
+
+describe('the head of a stream, in a cluster that loses all gossip', () => {
+  let cluster: VirtualCluster
+  let client: Client
+  let orders: Stream
+
+  afterEach(async () => {
+    await cluster.stop()
+  })
+
+  const runtimeOf = (index: number): NodeRuntime => cluster.world.machines[index]!.life!.core!.runtime
+  const peerOf = (index: number): string => cluster.file.nodes[index]!.peerId
+  const indexes = (): number[] => [...cluster.file.nodes.keys()]
+  const filesOn = (index: number): number => cluster.pathsOf(index, orders.id, '.data').length
+
+  /** Starts a cluster with a stream whose first record is on these nodes. They keep it when the stream moves. */
+  async function start (nodes: readonly number[], options: VirtualOptions = {}): Promise<void> {
+    cluster = await VirtualCluster.start(5, {
+      gossipLoss: 1,
+      trimDelayMs: TRIM_DELAY_MS,
+      repairDelayMs: 3_600_000,
+      ...options
+    })
+    client = await cluster.operator()
+    for (const index of indexes().filter(index => !nodes.includes(index))) {
+      await client.cluster.drain(peerOf(index))
+    }
+    orders = await client.createStream('orders', {
+      replication: nodes.length,
+      content: 'records',
+      segmentBytes: SEGMENT_BYTES
+    })
+    for (const index of indexes().filter(index => !nodes.includes(index))) {
+      await client.cluster.resume(peerOf(index))
+    }
+    await orders.append({ value: 'old' }, { ack: 'all' })
+  }
+
+  const shardsOn = (index: number): number[] =>
+    runtimeOf(index).heads.of(orders.id)!.descriptor.shards
+      .map(shard => cluster.file.nodes.findIndex(({ peerId }) => peerId === shard.peerId)).sort()
+
+  /** Moves the stream's open segment away from a node. */
+  async function moveFrom (index: number): Promise<void> {
+    await client.cluster.drain(peerOf(index))
+    await eventually('the stream has moved', () => !shardsOn(index).includes(index))
+    await client.cluster.resume(peerOf(index))
+    await cluster.sleep(5_000)
+  }
+
+  async function fillSegments (count: number): Promise<void> {
+    for (let index = 0; index < 8 * count; index++) {
+      await orders.append({ value: 'x'.repeat(7_500) })
+    }
+  }
+
+  /** Begins a read at one node, and returns the name of its error, or `served`. */
+  async function readAt (index: number, start: Pick<ReadRequest, 'from'> & Partial<ReadRequest>): Promise<string> {
+    const { services, self, clock } = runtimeOf(index)
+    const request = { stream: orders.id, limit: 1, waitMs: 0, ...start } as ReadRequest
+    try {
+      for await (const event of services.read.read(request, self, clock.timeout(5_000))) {
+        if (event.type === 'frames' && Buffer.from(event.bytes).includes('old')) {
+          return 'served'
+        }
+      }
+      return 'skipped'
+    } catch (err) {
+      return (err as Error).name
+    }
+  }
+
+  async function allReadsAt (index: number): Promise<string[]> {
+    const starts = [
+      { from: { type: 'height', height: 0 }, segment: orders.id },
+      { from: { type: 'height', height: 0 } },
+      { from: { type: 'time', time: 0 } },
+      { from: { type: 'start' } }
+    ] as const
+
+    return await Promise.all(starts.map(async one => await readAt(index, one as never)))
+  }
+
+  for (const level of [1, undefined]) {
+    it(`keeps a former shard from serving a trimmed record for even a moment, at level ${level ?? 'max'}`, async () => {
+      await start([0, 1, 2], { level })
+      await moveFrom(2)
+      expect(await allReadsAt(2)).to.deep.equal(Array(4).fill('served'))
+
+      await orders.trim({ before: 'end' })
+      const outcomes = await allReadsAt(2)
+      expect(outcomes.slice(0, 2)).to.deep.equal(['TrimmedError', 'TrimmedError'])
+      expect(outcomes).not.to.include('served')
+    })
+  }
+
+  it('makes a former shard delete a trimmed segment that no reader asks for', async () => {
+    await start([0, 1, 2])
+    await moveFrom(2)
+    await fillSegments(2)
+    expect(filesOn(2)).to.equal(1)
+
+    await orders.trim({ before: 'end' })
+    await cluster.sleep(NEWS_MS + TRIM_DELAY_MS + 2_000)
+    expect(filesOn(2)).to.equal(0)
+  })
+
+  it('keeps a follower that was frozen during a trim from serving the record when it goes on', async () => {
+    await start([0, 1, 2])
+    const master = (await cluster.masterOf(client, orders)).peerId
+    const index = [0, 1, 2].find(index => peerOf(index) !== master)!
+    const { process } = cluster.world.machines[index]!.life!
+    await cluster.sleep(1_000)
+
+    process.stop()
+    const reading = Promise.withResolvers<string[]>()
+    // These requests are the first thing that the node sees after its pause.
+    process.run(() => reading.resolve(allReadsAt(index)))
+    await orders.trim({ before: 'end' })
+    await cluster.sleep(1_000)
+    process.goOn()
+
+    expect(await reading.promise).not.to.include('served')
+  })
+
+  it('lets a former shard serve its segments while all present shards are down', async () => {
+    await start([0])
+    await moveFrom(0)
+    cluster.killNode(shardsOn(0)[0]!)
+
+    expect(await allReadsAt(0)).to.deep.equal(Array(4).fill('served'))
+  })
+
+  it('has the same shards, settings and lock on every node, also after restarts', async () => {
+    await start([0, 1])
+    await moveFrom(1)
+    await orders.alter({ segmentBytes: 2 * SEGMENT_BYTES })
+    const views = (): unknown[] =>
+      indexes().map(index => {
+        const { descriptor, isLocked } = runtimeOf(index).heads.of(orders.id)!
+        return [shardsOn(index), descriptor.settings.segmentBytes, isLocked]
+      })
+    const shards = shardsOn(0)
+    await cluster.sleep(NEWS_MS)
+    expect(views()).to.deep.equal(Array(5).fill([shards, 2 * SEGMENT_BYTES, false]))
+
+    await orders.lock()
+    await cluster.sleep(NEWS_MS)
+    expect(views()).to.deep.equal(Array(5).fill([shards, 2 * SEGMENT_BYTES, true]))
+
+    for (const index of indexes()) {
+      await cluster.stopNode(index)
+      await cluster.startNode(index)
+    }
+    await cluster.sleep(3_000)
+    expect(views()).to.deep.equal(Array(5).fill([shards, 2 * SEGMENT_BYTES, true]))
+  })
+
+  it('brings the sealed segments to the nodes that a higher replication adds', async () => {
+    await start([0])
+    await fillSegments(3)
+    await orders.alter({ replication: 5 })
+    await cluster.sleep(3_000)
+
+    const { segments } = await orders.info()
+    expect(indexes().map(filesOn)).to.deep.equal(Array(5).fill(segments.length))
+  })
+
+  it('is only proven by the nodes without a shard when they need it, while the stream merely grows', async () => {
+    await start([0, 1, 2])
+    await moveFrom(2)
+    const numbers = (): number[] => indexes().map(index => runtimeOf(index).heads.of(orders.id)!.descriptor.number)
+    const shards = shardsOn(0)
+    await fillSegments(4)
+    await cluster.sleep(NEWS_MS)
+    const newest = (await orders.info()).segments.at(-1)!.number
+    expect(numbers()).to.deep.equal(indexes().map(index => shards.includes(index) ? newest : 1))
+
+    await allReadsAt(2)
+    expect([numbers()[2], newest > 3]).to.deep.equal([newest, true])
+  })
+
+  it('includes the segment that the last seal names, so that a dead node with its only copy is missed', async () => {
+    await start([0])
+    await moveFrom(0)
+    await orders.append({ value: 'only there' })
+    const [dead] = shardsOn(0)
+    cluster.killNode(dead!)
+    for (const index of indexes().filter(index => index !== dead)) {
+      await cluster.stopNode(index)
+      await cluster.startNode(index)
+    }
+    await cluster.sleep(5_000)
+
+    for (const index of indexes().filter(index => index !== dead)) {
+      const counts = await cluster.node(index).client().countCopies()
+      expect(counts.find(({ name }) => name === 'orders'), `node ${index + 1}`).to.include({ copies: 0, wanted: 1 })
+    }
+  })
+
+  it('goes on at a recovery on all nodes, although they have proven a later segment of the lost history', async () => {
+    await start([0])
+    await moveFrom(0)
+    await orders.alter({ segmentBytes: 2 * SEGMENT_BYTES })
+    await orders.alter({ segmentBytes: 4 * SEGMENT_BYTES })
+    await cluster.sleep(NEWS_MS)
+    const [dead] = shardsOn(0)
+    const living = indexes().filter(index => index !== dead)
+    cluster.killNode(dead!)
+    await client.cluster.remove(peerOf(dead!), { force: true, acceptLoss: true })
+    await client.recoverStream('orders', { acceptLoss: true })
+    await orders.append({ value: 'new' })
+    await cluster.sleep(3_000)
+
+    const { segments } = await orders.info()
+    expect(living.map(index => runtimeOf(index).heads.of(orders.id)!.segment))
+      .to.deep.equal(Array(4).fill(segments.at(-1)!.segment))
+    expect((await collect(orders.stream({ follow: false }))).map(block => block.text())).to.deep.equal(['old', 'new'])
+  })
+
+  it('is forgotten with its stream', async () => {
+    await start([0])
+    await orders.lock()
+    await cluster.sleep(NEWS_MS)
+    await client.removeStream('orders', { graceMs: 0 })
+    await eventually('it is purged', () => indexes().every(index => runtimeOf(index).catalog.isPurged(orders.id)))
+
+    expect(indexes().map(index => runtimeOf(index).heads.isLocked(orders.id))).to.deep.equal(Array(5).fill(false))
+  })
+
+  describe('whose shards make no claims, as in Catenary 0.3', () => {
+    /** Reconnects these nodes with the older protocol. */
+    async function downgrade (...nodes: number[]): Promise<void> {
+      for (const index of nodes) {
+        cluster.world.network.olderNodes.add(peerOf(index))
+        await cluster.stopNode(index)
+        await cluster.startNode(index)
+      }
+      await cluster.sleep(3_000)
+      expect(runtimeOf(4).claims.isSilent(peerOf(nodes[0]!))).to.equal(true)
+    }
+
+    it('is asked for before a read, and every ten minutes', async () => {
+      await start([0, 4])
+      await moveFrom(4)
+      await downgrade(0, 1, 2, 3)
+      await cluster.sleep(130_000)
+      await orders.trim({ before: 'end' })
+      await cluster.sleep(10_000)
+      expect(filesOn(4)).to.equal(1)
+
+      await cluster.sleep(POLL_EVERY_MS)
+      expect(filesOn(4)).to.equal(0)
+    })
+
+    it('is found within seconds by the nodes that take over from a leaving one', async () => {
+      await start([0, 1])
+      await fillSegments(8)
+      await orders.lock()
+      await downgrade(0, 1)
+      const sealed = filesOn(0)
+      await client.cluster.drain(peerOf(0))
+      await cluster.sleep(10_000)
+
+      expect(filesOn(2) + filesOn(3) + filesOn(4)).to.equal(sealed)
+      expect(await failureOf(orders.append({ value: 'late' }))).to.have.property('name', 'StreamLockedError')
+    })
+  })
+})

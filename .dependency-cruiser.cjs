@@ -39,7 +39,7 @@ const FEATURES = {
   mirror: [],
   groups: ['pipelines'],
   transactions: ['groups'],
-  kafka: ['archive', 'groups', 'passwords', 'pipelines', 'redundancy', 'transactions'],
+  kafka: ['archive', 'groups', 'passwords', 'pipelines', 'transactions'],
   console: []
 }
 

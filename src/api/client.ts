@@ -2,7 +2,7 @@ import { CoreCluster } from '../client/admin/cluster.js'
 import { ClusterUsers } from '../client/admin/users.js'
 import { CoreClient } from '../client/core-client.js'
 import { ClusterArchive } from '../features/archive/client/cluster-archive.js'
-import { findLostSingleCopies, requestCounts } from '../features/redundancy/client/request-counts.js'
+import { requestCounts } from '../features/redundancy/client/request-counts.js'
 import { Transactions } from '../features/transactions/client/transactions.js'
 import { Stream } from './stream.js'
 import { inSpan } from '../base/tracer.js'
@@ -11,7 +11,7 @@ import type { StreamLookups } from '../client/core-stream.js'
 import type { CallOptions, CreateStreamOptions, OpenStreamOptions } from '../client/options.js'
 import type { Partitions } from '../client/partitions/partitions.js'
 import type { CountCopiesOptions } from '../features/redundancy/client/request-counts.js'
-import type { CopyCount } from '../features/redundancy/protocol/redundancy.pb.js'
+import type { CopyCount } from '../protocols/redundancy/redundancy.pb.js'
 import type { Transaction } from '../features/transactions/client/transaction.js'
 import type { TransactionResult } from '../features/transactions/client/transactions.js'
 import type { Schema, StandardSchema, StoreOptions } from '../client/schema.js'
@@ -33,10 +33,7 @@ export class Cluster extends CoreCluster {
 /** A client of a cluster. It reaches the network only through its connector. */
 export class Client extends CoreClient<Stream> {
   /** the cluster's nodes, for operators */
-  override readonly cluster: Cluster = new Cluster(
-    ...this.admin,
-    async signal => await findLostSingleCopies(this, signal)
-  )
+  override readonly cluster: Cluster = new Cluster(...this.admin)
   /** the named users of Kafka clients */
   readonly users: ClusterUsers = new ClusterUsers(this.context, this.admin[2])
   #transactions: Transactions | undefined

@@ -145,7 +145,7 @@ export type {
   NodeCopies,
   SegmentRange,
   ZoneMajority
-} from '../features/redundancy/protocol/redundancy.pb.js'
+} from '../protocols/redundancy/redundancy.pb.js'
 export type { GroupInfo } from '../features/groups/client/group.js'
 export type { PipelineInfo, VerifyPipelineOptions } from '../features/pipelines/client/pipeline-handle.js'
 export type { PipeOptions } from '../features/pipelines/client/pipeline.js'

@@ -48,12 +48,12 @@ import { FETCH_BLOCK_OPTIONS } from './read/read-options.js'
 import { Reader } from './read/reader.js'
 import { Sessions } from './write/sessions.js'
 import { Partition } from './partition.js'
-import { LISTED_MAX } from '../chain/pb/options.pb.js'
 import { CoreStream } from './core-stream.js'
 import { askAnyNode } from './ask-any-node.js'
 import { Partitions } from './partitions/partitions.js'
 import { onlyGiven } from '../base/undefined-options.js'
 import { mayErase } from './authors/erasers.js'
+import { allPages } from './all-pages.js'
 import type { SegmentId, Recovery, Settings, StreamId } from '../chain/index.js'
 import type { ListPage, RemovedStream, StreamCreated, StreamSummary } from '../protocols/admin/service.js'
 import type { LookupAnswer, LookupKey, PeerAddresses } from '../protocols/directory/service.js'
@@ -815,23 +815,5 @@ export class CoreClient<S extends CoreStream = CoreStream> {
     this.#partitions.set(stream, handle)
 
     return handle
-  }
-}
-
-/**
- * Collects a paged list of streams in the order of their ids. It ends at the first page that has fewer new streams than
- * a page can hold.
- */
-async function allPages<T extends { readonly stream: StreamId }> (
-  pageAfter: (after: StreamId | undefined) => Promise<readonly T[]>
-): Promise<T[]> {
-  const all: T[] = []
-  while (true) {
-    const last = all.at(-1)?.stream
-    const page = (await pageAfter(last)).filter(({ stream }) => last == null || stream > last)
-    all.push(...page)
-    if (page.length < LISTED_MAX) {
-      return all
-    }
   }
 }

@@ -30,6 +30,7 @@ import type { FeatureList } from './feature-list.js'
 import type { ClusterLevel } from '../base/level.js'
 import type { ProducersService } from '../protocols/producers/calls.js'
 import type { ClaimExchange } from '../protocols/replicate/service.js'
+import type { Served } from './served.js'
 
 export interface ProtocolsOptions {
   /** peer id of this node */
@@ -46,6 +47,7 @@ export interface ProtocolsOptions {
   readonly network: Network
   readonly traffic: ShardTraffic
   readonly claims: ClaimExchange
+  readonly censusProtocol: Served
   readonly shards: { readonly count: number, isSharedWith(peer: string): boolean }
   readonly admission: Admission
   readonly clusterLevel: ClusterLevel
@@ -107,7 +109,7 @@ export function createHub (options: ProtocolsOptions): ReplicateHub {
 }
 
 export async function serveProtocols (
-  { gate, services, savedProducers, features, traffic, guard, hub }: ProtocolsOptions
+  { gate, services, savedProducers, censusProtocol, features, traffic, guard, hub }: ProtocolsOptions
 ): Promise<void> {
   const { append, read, directory, admin, observe, recover } = services
   await serveAppend(gate, append)
@@ -122,7 +124,7 @@ export async function serveProtocols (
   await serveCalls(gate, RESERVE, traffic, guard)
   await serveCalls(gate, PRODUCERS, savedProducers, guard)
   await serveStreaming(gate, COPY, (request, peer, signal) => traffic.copy(request, peer, signal))
-  for (const protocol of features.protocols) {
+  for (const protocol of [censusProtocol, ...features.protocols]) {
     await protocol.serve(gate, guard)
   }
   await hub.serve(gate)

@@ -38,6 +38,8 @@ import { CoreClient } from '../client/core-client.js'
 import { CellRoster } from '../cluster/cell-roster.js'
 import { CatchUpGate } from './components/catch-up-gate.js'
 import { SavedProducers } from './services/saved-producers.js'
+import { CopyCensus } from '../cluster/census/copy-census.js'
+import { servedCensus } from './services/census-service.js'
 import type { Logger } from '../base/log.js'
 import type { Tracer } from '../base/tracer.js'
 import type { StreamId } from '../chain/index.js'
@@ -53,6 +55,7 @@ import type { NodeServices } from './local-connector.js'
 import type { HostPorts, NodeParts } from './node-parts.js'
 import type { NodePeers } from './components/node-peers.js'
 import type { ClusterLevel } from '../base/level.js'
+import type { Served } from './served.js'
 
 export class NodeRuntime extends ShardRuntime {
   readonly clusterFile: ClusterFile
@@ -103,6 +106,8 @@ export class NodeRuntime extends ShardRuntime {
   readonly savedProducers: SavedProducers
   readonly services: NodeServices
   readonly invalidData: InvalidDataLog
+  readonly census: CopyCensus
+  readonly censusProtocol: Served
   readonly stopCheck: StopCheck
   /** the node's own client */
   readonly client: CoreClient
@@ -163,6 +168,8 @@ export class NodeRuntime extends ShardRuntime {
       recover: new NodeRecoverService(this),
       observe: new NodeObserveService(this)
     }
+    this.census = new CopyCensus(this)
+    this.censusProtocol = servedCensus(this)
     this.stopCheck = new StopCheck(this)
     this.invalidData = new InvalidDataLog(this)
     this.client = clientOf(CoreClient, this, true)

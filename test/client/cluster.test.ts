@@ -24,6 +24,14 @@ describe('the segments that still need a node', () => {
     lacks: false,
     bytes: 1
   }
+  const count = {
+    stream: 'id',
+    name: 'orders',
+    copies: 2,
+    nodes: [],
+    needed: { from: 0 },
+    newest: { number: 0, replication: 3 }
+  }
   let commands: CatalogChange[]
   let behind: readonly string[]
   let asked: string[]
@@ -50,6 +58,7 @@ describe('the segments that still need a node', () => {
         nodes: members.map(peerId => ({
           peerId,
           addresses: [],
+          levelMax: 3,
           connected: self === peerId || behind.includes(self),
           ...(peerId === 'a' && !behind.includes(self) ? { draining: 1 } : {})
         }))
@@ -61,7 +70,7 @@ describe('the segments that still need a node', () => {
 
     return new Cluster(
       {
-        connector: { askHeld },
+        connector: { askHeld, dialer: () => ({ countWithout: async () => ({ counts: [count] }) }) },
         router,
         calls: new Calls(),
         options: { clock: new ManualClock() }

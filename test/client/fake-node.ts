@@ -65,7 +65,7 @@ import type {
 } from '../../src/protocols/directory/service.js'
 import type { ReadEvent, ReadRequest } from '../../src/protocols/read/service.js'
 import type { FakeSegment } from './fake-log.js'
-import type { CopyCount, CountCopiesRequest } from '../../src/features/redundancy/protocol/redundancy.pb.js'
+import type { CopyCount, CountCopiesRequest } from '../../src/protocols/redundancy/redundancy.pb.js'
 import type { StreamCopies } from '../../src/features/pipelines/protocol/copies.pb.js'
 import type { Calls, Dialer } from '../../src/protocols/wire/calls.js'
 

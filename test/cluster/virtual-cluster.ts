@@ -263,6 +263,32 @@ export class VirtualCluster extends Cluster<Node> {
     }
   }
 
+  /** Admits and starts a further node. With the name of a member that is down, it takes over from that member. */
+  async joinNode (name: string, operator: Client): Promise<Machine> {
+    const number = FIRST_CELL + this.#cellsMade++
+    const machine = new Machine(this.world, number, this.#keys.peerIdOf(number), String(number).padStart(32, '0'))
+    const { peerId, incarnation } = machine
+    const place = { peerId, zone: '', addresses: [] }
+    const admitting = operator.admin[2].command({
+      nodeAdmitted: { ...place, name, incarnation: Buffer.from(incarnation, 'hex') }
+    })
+    const asOf = await this.time.within('a node is admitted', admitting)
+    const others = (await operator.cluster.cells()).filter(cell => cell.peerId !== peerId)
+      .map(({ peerId, host, cell }) => ({ ...place, peerId, incarnation: '', ...host == null ? {} : { host, cell } }))
+    const { number: newest, segment } = await operator.cluster.catalog()
+    const checkpoint = newest === 0 ? {} : { checkpoint: { number: newest, segment } }
+    this.world.add(machine, {
+      ...this.file,
+      ...checkpoint,
+      isJoined: true,
+      asOf,
+      nodes: [{ ...place, incarnation }, ...others]
+    })
+    await eventually('the new node has started', () => machine.life?.hasStarted)
+
+    return machine
+  }
+
   /** Resolves when all running cells follow the catalog, and have had the time to connect to each other. */
   async untilConnected (): Promise<void> {
     for (const { core } of this.world.lives) {

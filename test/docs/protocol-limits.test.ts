@@ -9,7 +9,7 @@ import { TRANSACTION_STREAMS } from '../../src/features/transactions/rules/coord
 import { ADMIN } from '../../src/protocols/admin/calls.js'
 import { APPEND_ANSWER_BYTES_MAX, APPEND_REQUEST_BYTES_MAX } from '../../src/protocols/append/codec.js'
 import { DIRECTORY } from '../../src/protocols/directory/calls.js'
-import { REDUNDANCY } from '../../src/features/redundancy/protocol/calls.js'
+import { REDUNDANCY } from '../../src/protocols/redundancy/calls.js'
 import { READ } from '../../src/protocols/read/calls.js'
 import { TAIL_EVERY_MS, UNANCHORED_BYTES_MAX } from '../../src/protocols/read/service.js'
 import { REPLICATE_BYTES_MAX } from '../../src/protocols/replicate/codec.js'
@@ -119,7 +119,7 @@ const LIMITS: ReadonlyArray<readonly [string, ...number[]]> = [
     REDUNDANCY.requestBytesMax,
     REDUNDANCY.answerBytesMax
   ],
-  ["A node that doesn't answer within #", constant('features/redundancy/node/copy-census', 'ASK_TIMEOUT_MS')]
+  ["A node that doesn't answer within #", constant('cluster/census/copy-census', 'ASK_TIMEOUT_MS')]
 ]
 
 describe('the limits in docs/reference/protocol.md', () => {

@@ -20,7 +20,7 @@ import { ARCHIVE } from '../../src/features/archive/protocol/calls.js'
 import { COMPACTION } from '../../src/features/tables/protocol/calls.js'
 import { COPIES } from '../../src/features/pipelines/protocol/calls.js'
 import { IDS } from '../../src/features/ids/protocol/calls.js'
-import { REDUNDANCY } from '../../src/features/redundancy/protocol/calls.js'
+import { REDUNDANCY } from '../../src/protocols/redundancy/calls.js'
 import { PRODUCERS } from '../../src/protocols/producers/calls.js'
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url))

@@ -25,7 +25,7 @@ describe('segments that still need a node, as computed by another node', () => {
       sealedSegments: { record: () => undefined, serves: () => true },
       shards: { owners: [], owner: () => undefined },
       members: { cells: () => [] },
-      peers: { isUp: () => true },
+      heads: { isLocked: () => false },
       catalog: { streams: [], ownNameOf: () => 'orders' },
       storage: { fileBytes: () => 0 }
     } as unknown as HeldOptions
@@ -55,12 +55,13 @@ describe('segments that still need a node, as computed by another node', () => {
         sealedSegments: {},
         shards: { owners: [{ stream: stream.stream, store, status: { sealAppended: true } }] },
         members: { cells: () => [] },
-        peers: { isUp: () => true },
+        heads: { isLocked: () => false },
         catalog: { streams: [], ownNameOf: () => 'orders' },
         storage
       } as unknown as HeldOptions
       const next = {
         segment: stream.segments[1]!.segment,
+        stream: stream.stream,
         name: 'orders',
         number: 1,
         isOpen: true,

@@ -65,8 +65,6 @@ describe('the check whether a node can be stopped now', () => {
       }
     },
     peers: {
-      askHeld: async (node: string) =>
-        sealed.map(({ copies }, number) => ({ segment: `s${number}`, isOpen: false, isHere: copies.includes(node) })),
       askObstacles: async (node: string, asked: Required<AskObstacles>) => {
         const answer = await running[node]?.obstaclesTo(asked) ?? answers[node] ?? []
         if (answer instanceof Error) {
@@ -80,19 +78,31 @@ describe('the check whether a node can be stopped now', () => {
           place => ({ ...place, incarnation: '', zone: '', addresses: [] })
         )
     },
-    segments: {
-      isArchived: () => false,
-      holdersOf,
-      all: () =>
-        sealed.map(({ shards }, number) => ({
-          stream: 'id',
-          segment: `s${number}`,
-          number,
-          shards: shards.map(peerId => ({ peerId })),
-          replication: shards.length
-        }))
+    census: {
+      countWithout: async () => {
+        const copies = sealed.flatMap(({ copies }, from) =>
+          copies.map(peerId => ({ peerId, segments: [{ from, to: from + 1 }] }))
+        )
+        return [{ stream: 'id', name: 'orders', nodes: copies }]
+      }
     },
-    sealedSegments: { serves: (segment: string) => sealed[Number(segment.slice(1))]!.copies.includes(self) },
+    segments: {
+      firstNeeded: () => 0,
+      holdersOf,
+      get: (segment: string) => {
+        const { shards } = sealed[Number(segment)]!
+        return { segment, shards: shards.map(peerId => ({ peerId })), replication: shards.length }
+      }
+    },
+    sealedSegments: {
+      held: {
+        streams: ['id'],
+        of: () =>
+          sealed.flatMap(({ copies }, number) =>
+            copies.includes(self) ? { segment: `${number}`, number, state: 'sealed' } : []
+          )
+      }
+    },
     catalog: { ownNameOf: () => 'orders' },
     clock
   } as unknown as StopCheckOptions)

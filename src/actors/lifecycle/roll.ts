@@ -4,7 +4,7 @@
  */
 import { retry } from '../../base/retry.js'
 import { withDeadline, withTimeout } from '../../base/deadline.js'
-import { DeadlineError, StreamRemovedError, TrimmedError } from '../../base/errors.js'
+import { DeadlineError, invariant, StreamRemovedError, TrimmedError } from '../../base/errors.js'
 import { namedBySeal } from '../../chain/index.js'
 import { decodeOpenProof } from '../../protocols/open/codec.js'
 import { successorOpenProof } from './open-proof.js'
@@ -183,6 +183,10 @@ export class Roll {
   /** Converts an open shard whose log ends with its certified seal into a sealed one. */
   async finish (owner: SegmentOwner, certificate: Certificate): Promise<void> {
     await owner.ended()
+    invariant(
+      owner.store.end === certificate.end,
+      () => `the log of segment ${owner.segment} doesn't end with its seal`
+    )
     await owner.store.seal()
     const sealed: ShardRecord = { ...owner.record, state: 'sealed', certificate, unsyncedBoot: undefined }
     await this.#options.storage.putShard(sealed)

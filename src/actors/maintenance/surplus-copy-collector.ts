@@ -9,42 +9,34 @@ import { activeMembers } from '../../placement/holders.js'
 import { Job } from '../runtime/job.js'
 import { STATED_MAX } from '../../chain/pb/options.pb.js'
 import { SegmentFilter } from '../sealed/segment-filter.js'
+import { Statements } from '../sealed/statements.js'
+import { invariant } from '../../base/errors.js'
 import type { HeldShard } from '../sealed/held-shards.js'
 import type { Events } from '../../base/events.js'
 import type { SegmentFilterEvents } from '../sealed/segment-filter.js'
-import type { Clock } from '../../base/clock.js'
-import type { Logger } from '../../base/log.js'
-import type { SegmentId, Statement, StreamId } from '../../chain/index.js'
+import type { SegmentId, StreamId } from '../../chain/index.js'
 import type { Storage } from '../../storage/segment-store.js'
 import type { ShardCatalog, ShardPeers, MaintenanceOptions } from '../ports.js'
-import type { SealedSegments } from '../sealed/sealed-segments.js'
-import type { ListedSegment, SegmentList } from '../sealed/segment-list.js'
+import type { ListedSegment } from '../sealed/segment-list.js'
 import type { StreamHeads } from '../sealed/stream-heads.js'
+import type { DueSegment, StatementsOptions } from '../sealed/statements.js'
 
 /** interval between searches for surplus copies, in ms */
 export const DROP_EVERY_MS = 60_000
 /** pause between two files */
 const PACE_MS = 50
-/** the other nodes may have to verify the segments first */
-const ATTEST_TIMEOUT_MS = 30_000
 /**
  * maximum age of the holders' answers when a copy is deleted, in ms: a process that was suspended would act on old
  * information, and a holder may be lost since
  */
 const THERE_FOR_MS = 500
 
-export interface SurplusCopyCollectorOptions {
-  /** peer id of this node */
-  readonly self: string
-  readonly storage: Pick<Storage, 'remove'>
-  readonly segments: SegmentList
-  readonly sealedSegments: SealedSegments
+export interface SurplusCopyCollectorOptions extends StatementsOptions {
+  readonly storage: Pick<Storage, 'incarnation' | 'remove'>
   readonly heads: Pick<StreamHeads, 'confirm'>
   readonly catalog: Pick<ShardCatalog, 'assignedTo' | 'end'>
-  readonly peers: Pick<ShardPeers, 'cells' | 'membersAsOf' | 'incarnationOf' | 'isUp' | 'attest' | 'room'>
+  readonly peers: StatementsOptions['peers'] & Pick<ShardPeers, 'room'>
   readonly events: Events<SegmentFilterEvents>
-  readonly clock: Clock
-  readonly log: Logger
   readonly maintenance?: Pick<MaintenanceOptions, 'dropEveryMs'>
 }
 
@@ -138,29 +130,22 @@ export class SurplusCopyCollector extends Job {
   }
 
   async #drop (page: readonly ListedSegment[]): Promise<void> {
-    const { peers, segments, sealedSegments, clock, log } = this.#options
-    const members = peers.cells()
-    const askedOf = new Map<string, SegmentId[]>()
-    for (const listed of page) {
-      for (const { peerId } of segments.holdersOf(listed, members)) {
-        askedOf.set(peerId, [...askedOf.get(peerId) ?? [], listed.segment])
-      }
-    }
-    // an unreachable node states nothing, and then all copies stay
-    const statements = await Promise.all(
-      [...askedOf].map(async ([peer, asked]) => await this.#stated(peer, asked))
-    )
+    const { sealedSegments, clock, log } = this.#options
+    const due = page.map(listed => this.#dueOf(listed))
+    const statements = await Statements.collect(due, this.#options, this.signal)
 
     let there: There = { askedMs: -Infinity, peers: [] }
-    for (const { segment, number, stream } of page) {
+    for (const listed of page) {
+      const { segment, number, stream } = listed
       if (clock.nowMs() - there.askedMs > THERE_FOR_MS) {
-        there = await this.#whoIsThere([...askedOf.keys()])
+        there = await this.#whoIsThere([...new Set(due.flatMap(({ holders }) => holders))])
       }
       if (this.signal.aborted) {
         return
       }
-      if (this.#isStated(segment, statements.flat(), there)) {
+      if (this.#isStated(segment, statements, there)) {
         // in the same turn as the check
+        invariant(this.#cannotReopen(listed), () => `segment ${segment} could be opened again after its deletion`)
         sealedSegments.drop(segment)
         log('deleting surplus copy of segment %d of %s: the nodes that must store it have it', number, stream)
         await this.#remove(segment)
@@ -189,42 +174,28 @@ export class SurplusCopyCollector extends Job {
     return { askedMs, peers: answers.flat() }
   }
 
-  async #stated (peer: string, segments: readonly SegmentId[]): Promise<Statement[]> {
-    const { peers, clock, log } = this.#options
-    if (!peers.isUp(peer)) {
-      return []
-    }
-    try {
-      return [await peers.attest(peer, segments, clock.timeout(ATTEST_TIMEOUT_MS))]
-    } catch (err) {
-      log('could not get the segments of %s: %e', peer, err)
-      return []
-    }
+  #dueOf (listed: ListedSegment): DueSegment {
+    const { segments, peers } = this.#options
+
+    return { segment: listed.segment, holders: segments.holdersOf(listed, peers.cells()).map(({ peerId }) => peerId) }
   }
 
   /**
    * Returns true if this node isn't assigned to the segment, and all assigned nodes are connected and have stated that
    * they have it, based on members and assignments at least as new as this node's.
    */
-  #isStated (segment: SegmentId, statements: readonly Statement[], there: There): boolean {
-    const { peers, segments, catalog, clock } = this.#options
+  #isStated (segment: SegmentId, statements: Statements, there: There): boolean {
+    const { segments, catalog, clock } = this.#options
     const listed = this.#superfluous(segment)
     if (listed == null || clock.nowMs() - there.askedMs > THERE_FOR_MS) {
       return false
     }
-    const holders = segments.holdersOf(listed, peers.cells())
+    const due = this.#dueOf(listed)
     // the catalog doesn't record when an assignment was changed
     const catalogEndMin = catalog.assignedTo(listed.stream) == null ? 0 : catalog.end
-    const hasStated = (peerId: string, incarnation: string): boolean =>
-      statements.some(statement =>
-        statement.peerId === peerId && statement.incarnation === incarnation && statement.asOf >= peers.membersAsOf() &&
-        (statement.catalogEnd ?? 0) >= catalogEndMin && statement.segments.includes(segment)
-      )
 
-    // a node that has disconnected since its statement may return without data
-    return holders.length >= segments.replicationOf(listed) &&
-      holders.every(({ peerId, incarnation }) =>
-        there.peers.includes(peerId) && peers.incarnationOf(peerId) === incarnation && hasStated(peerId, incarnation)
-      )
+    return due.holders.length >= segments.replicationOf(listed) &&
+      due.holders.every(peer => there.peers.includes(peer)) &&
+      statements.areComplete(due, catalogEndMin)
   }
 }

@@ -5,7 +5,7 @@
  */
 import PQueue from 'p-queue'
 import { decodeSealFrame, firstKeptBy, parseFrame, SealReason, totalsAfter } from '../../chain/index.js'
-import { NoRoomError } from '../../base/errors.js'
+import { invariant, NoRoomError } from '../../base/errors.js'
 import { forgetPurged } from '../runtime/forget-purged.js'
 import { Job } from '../runtime/job.js'
 import { mayTrimBefore } from '../sealed/retention.js'
@@ -428,11 +428,16 @@ export class Trimmer extends Job {
   }
 
   async #remove ({ stream, segment, number }: HeldShard): Promise<void> {
-    const { sealedSegments, sealHistory } = this.#options
+    const { segments, sealedSegments, sealHistory } = this.#options
     if (sealedSegments.record(segment) == null) {
       return
     }
     await sealHistory.fill(stream, number + 1, this.signal)
+    // A purge has deleted the stream's list if it is missing.
+    invariant(
+      segments.isTrimmed(stream, number) || !segments.has(stream),
+      () => `no seal has trimmed segment ${segment}`
+    )
     await sealedSegments.remove(segment)
   }
 

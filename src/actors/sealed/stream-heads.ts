@@ -15,7 +15,7 @@ import { forgetPurged } from '../runtime/forget-purged.js'
 import type { Clock } from '../../base/clock.js'
 import type { Events } from '../../base/events.js'
 import type { Logger } from '../../base/log.js'
-import type { DescribedSegment, SegmentId, StreamId } from '../../chain/index.js'
+import type { DescribedSegment, Height, SegmentId, StreamId } from '../../chain/index.js'
 import type { KnownSegment, SealWalk } from '../../protocols/directory/seal-walk.js'
 import type { LookupAnswer } from '../../protocols/directory/service.js'
 import type { HeadClaim } from '../../protocols/replicate/service.js'
@@ -65,17 +65,19 @@ export class StreamHeads {
   readonly #unlisted = new Map<StreamId, DescribedSegment>()
   /** the last segment of each locked stream */
   readonly #locks = new Map<StreamId, KnownSegment>()
+  /** the first height of each head that has changed in this run */
+  readonly #heights = new Map<StreamId, Height>()
   /** Concurrent readers of a stream share their requests. */
   readonly #confirmations = new Map<StreamId, SingleFlight>()
 
   constructor (options: StreamHeadsOptions) {
     this.#options = options
     const { events } = options
-    forgetPurged(events, this.#unlisted, this.#locks, this.#confirmations)
+    forgetPurged(events, this.#unlisted, this.#locks, this.#heights, this.#confirmations)
     events.on('stream:recovered', stream => this.#forgetLost(stream))
     events.on('segment:changed', ({ stream, segment }) => {
       if (this.#listed(stream)?.segment === segment) {
-        events.emit('head:changed', stream)
+        this.#changed(stream)
       }
     })
   }
@@ -133,7 +135,7 @@ export class StreamHeads {
       await this.#list(proven)
     } else {
       this.#unlisted.set(stream, proven)
-      this.#options.events.emit('head:changed', stream)
+      this.#changed(stream)
     }
   }
 
@@ -142,7 +144,7 @@ export class StreamHeads {
     const { stream } = last
     if (!this.#locks.has(stream) && !this.#isGone(last)) {
       this.#locks.set(stream, last)
-      this.#options.events.emit('head:changed', stream)
+      this.#changed(stream)
     }
   }
 
@@ -270,6 +272,19 @@ export class StreamHeads {
     await enough.promise
 
     return [...answers]
+  }
+
+  #changed (stream: StreamId): void {
+    const { catalog, events } = this.#options
+    const { baseHeight } = this.of(stream)!.descriptor
+    const before = this.#heights.get(stream) ?? 0
+    const isRecovered = before < (catalog.lastRecoveryOf(stream)?.recovery.resumeAt ?? 0)
+    invariant(
+      baseHeight >= before || isRecovered,
+      () => `the head of stream ${stream} has moved back without a recovery`
+    )
+    this.#heights.set(stream, baseHeight)
+    events.emit('head:changed', stream)
   }
 
   #listed (stream: StreamId): KnownSegment | undefined {

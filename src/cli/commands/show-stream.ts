@@ -2,7 +2,7 @@
 import { inParallel } from '../../base/in-parallel.js'
 import { nodeInTable } from '../output/addresses.js'
 import { describeCopies, tryToCount } from '../output/copy-counts.js'
-import { covers } from '../../features/redundancy/count-copies.js'
+import { covers } from '../../protocols/redundancy/ranges.js'
 import { openPartitionById } from '../options/open-stream.js'
 import { describeRecovery, recoveryJson } from '../options/recoveries.js'
 import { ASKED_AT_ONCE, rowOfStream, COLUMNS, listPartitions } from '../output/stream-list.js'

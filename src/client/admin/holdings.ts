@@ -1,14 +1,19 @@
-/** Combines the nodes' reports about one node's segments, to find out whether the cluster can do without that node. */
+/**
+ * Decides whether the cluster can do without a node. The census says which segments each stream needs, and who has
+ * them. The nodes' lists add the ids of the node's segments, for which the other holders sign statements.
+ */
 import { majority } from '../../chain/index.js'
 import { countNodes } from '../../base/members.js'
-import { groupBy } from '../../base/group-by.js'
+import { nodesWith } from '../../protocols/redundancy/ranges.js'
 import type { CellPlace } from '../../base/members.js'
 import type { SegmentId, Statement } from '../../chain/index.js'
 import type { HeldSegment } from '../../protocols/admin/service.js'
+import type { CopyCount } from '../../protocols/redundancy/redundancy.pb.js'
 
 /** A segment that would have too few copies if a certain node were removed. */
 export interface NeededSegment {
-  readonly segment: SegmentId
+  /** undefined if no node that is up has the segment, or knows where it is. The node may have it then */
+  readonly segment: SegmentId | undefined
   /** the stream's name */
   readonly name: string
   readonly number: number
@@ -45,125 +50,55 @@ export interface Holdings {
   readonly statements: readonly SignedStatement[]
 }
 
-/** A segment, with the remaining nodes that report a copy of it. */
-export type HeldCopies = HeldSegment & { readonly holders: Set<string> }
-
-export class HoldingsCount {
-  readonly #peerId: string
-  readonly #remaining: readonly CellPlace[]
-  readonly #found = new Map<SegmentId, HeldCopies>()
-  /** the sealed segments that the node lacks. Removing the node doesn't reduce their number of copies */
-  readonly #lacking = new Set<SegmentId>()
-  readonly #reportedByOthers = new Set<SegmentId>()
-
-  /**
-   * @param peerId - the cell whose segments are counted
-   * @param remaining - the cells that stay in the cluster. Copies in several cells of one node count once
-   */
-  constructor (peerId: string, remaining: readonly CellPlace[]) {
-    this.#peerId = peerId
-    this.#remaining = remaining
-  }
-
-  /** Adds what the node `reporter` knows about one of the segments. */
-  add (reporter: string, held: HeldSegment): void {
-    const known = this.#found.get(held.segment) ?? { ...held, holders: new Set<string>() }
-    this.#found.set(held.segment, {
-      ...known,
-      // A node that knows the seal is ahead of the other nodes, so its report wins.
-      isOpen: known.isOpen && held.isOpen,
-      ...copiesNeeded(known, held),
-      bytes: Math.max(known.bytes, held.bytes)
-    })
-    if (held.isHere && this.#remaining.some(({ peerId }) => peerId === reporter)) {
-      known.holders.add(reporter)
-    }
-    if (held.lacks && reporter === this.#peerId) {
-      this.#lacking.add(held.segment)
-    }
-    if (reporter !== this.#peerId) {
-      this.#reportedByOthers.add(held.segment)
-    }
-  }
-
-  /**
-   * Returns the holdings, after all reports were added.
-   *
-   * @param answering - the remaining nodes that can be asked
-   * @param areSigned - count a copy only if its holder signs a statement about it
-   * @param sign - collects the statements of the holders of these segments
-   */
-  async finish (
-    answering: readonly string[],
-    areSigned: boolean,
-    sign: (segments: readonly HeldCopies[]) => Promise<SignedStatement[]>
-  ): Promise<Holdings> {
-    const found = [...this.#found.values()]
-    // The node may have a segment only because the segment's new holders haven't copied it yet. No other node lists
-    // such a segment in its report about this node. So all answering nodes are asked whether they have a copy of it.
-    const unlisted = found.filter(({ segment, isOpen }) => !isOpen && !this.#reportedByOthers.has(segment))
-    for (const { holders } of unlisted) {
-      answering.forEach(peer => holders.add(peer))
-    }
-    const statements = await sign(areSigned ? found : unlisted)
-
-    return {
-      segments: found.length,
-      bytes: found.reduce((sum, { bytes }) => sum + bytes, 0),
-      statements,
-      needed: found.flatMap(held => this.#asNeeded(held, areSigned, statements) ?? [])
-    }
-  }
-
-  /**
-   * Describes a segment that still needs the node. Returns undefined if the segment is sealed, and removing the node
-   * wouldn't leave it short of copies.
-   */
-  #asNeeded (held: HeldCopies, areSigned: boolean, statements: readonly SignedStatement[]): NeededSegment | undefined {
-    const { segment, name, number, isOpen, shards, bytes, holders } = held
-    const hasSigned = (holder: string): boolean =>
-      statements.some(({ statement }) => statement.peerId === holder && statement.segments.includes(segment))
-    const isReportEnough = isOpen || (!areSigned && this.#reportedByOthers.has(segment))
-    const copies = countNodes(
-      this.#remaining.filter(({ peerId }) => holders.has(peerId) && (isReportEnough || hasSigned(peerId)))
-    )
-    const wanted = Math.min(held.copies, countNodes(this.#remaining))
-    if (!isOpen && (copies >= wanted || this.#lacking.has(segment))) {
-      return undefined
-    }
-
-    return {
-      segment,
-      name,
-      number,
-      isOpen,
-      copies,
-      wanted,
-      bytes,
-      isLost: isOpen ? copies < majority(shards) : copies === 0
-    }
-  }
+/** A segment of the node, with the count of its stream and the remaining cells that have a copy. */
+export interface CountedSegment extends HeldSegment {
+  readonly count: CopyCount
+  readonly holders: readonly string[]
 }
 
-/** Adds up the holdings of a node's cells. A segment that needs several of them is listed once, with its worst case. */
-export function combinedHoldings (cells: readonly Holdings[]): Holdings {
-  const bySegment = groupBy(cells.flatMap(({ needed }) => needed), ({ segment }) => segment)
-
-  return {
-    segments: cells.reduce((sum, { segments }) => sum + segments, 0),
-    bytes: cells.reduce((sum, { bytes }) => sum + bytes, 0),
-    statements: cells.flatMap(({ statements }) => statements),
-    needed: [...bySegment.values()].map(cases => cases.find(({ isLost }) => isLost) ?? cases[0]!)
-  }
+/** Combines the reports of several nodes about one segment. */
+export function combined (reports: readonly HeldSegment[]): HeldSegment {
+  return reports.reduce((one, other) => ({
+    ...one,
+    stream: one.stream ?? other.stream,
+    // A node that knows the seal is ahead of the other nodes, so its report wins.
+    isOpen: one.isOpen && other.isOpen,
+    bytes: Math.max(one.bytes, other.bytes),
+    copies: Math.min(one.copies, other.copies)
+  }))
 }
 
-/**
- * Returns how many copies a segment needs, from two nodes' reports about it. The report that is based on the newer
- * state of the stream wins. If either node reports the segment as trimmed, it needs no copies.
- */
-function copiesNeeded (one: HeldSegment, other: HeldSegment): Pick<HeldSegment, 'copies' | 'copiesAsOf'> {
-  const isTrimmed = one.copies === 0 || other.copies === 0
-  const { copies, copiesAsOf } = (other.copiesAsOf ?? 0) > (one.copiesAsOf ?? 0) ? other : one
+/** Returns a segment with what the census says about it; undefined if its stream doesn't need it. */
+export function counted (
+  held: HeldSegment,
+  count: CopyCount,
+  remaining: readonly CellPlace[]
+): CountedSegment | undefined {
+  const { number } = held
+  // A node of Catenary 0.3 counts without `needed`, and reports that a trimmed segment needs no copies.
+  if (count.needed == null ? held.copies === 0 : number < count.needed.from) {
+    return undefined
+  }
+  const holders = nodesWith(count.nodes, number).filter(peer => remaining.some(({ peerId }) => peerId === peer))
 
-  return { copies: isTrimmed ? 0 : copies, copiesAsOf }
+  return { ...held, isOpen: held.isOpen && number >= count.newest.number, count, holders }
+}
+
+/** Describes a segment that still needs the node; undefined if it is sealed, and has enough copies without it. */
+export function asNeeded (held: CountedSegment, remaining: readonly CellPlace[]): NeededSegment | undefined {
+  const { segment, name, number, isOpen, shards, bytes, count, holders } = held
+  const copies = countNodes(remaining.filter(({ peerId }) => holders.includes(peerId)))
+  const wanted = Math.min(count.newest.replication, countNodes(remaining))
+  const isLost = isOpen ? copies < majority(shards) : copies === 0
+
+  return isOpen || copies < wanted ? { segment, name, number, isOpen, copies, wanted, bytes, isLost } : undefined
+}
+
+/** Describes the first segment of a stream of which no node that is up has a copy. */
+export function withoutCopy ({ name, needed, newest, nodes, wanted }: CopyCount): NeededSegment {
+  const ends = nodes.flatMap(({ segments }) => segments.map(({ to }) => to))
+  const uncovered = [needed?.from ?? newest.number, ...ends].filter(number => nodesWith(nodes, number).length === 0)
+  const number = Math.min(...uncovered)
+
+  return { segment: undefined, name, number, isOpen: false, copies: 0, wanted, bytes: 0, isLost: true }
 }

@@ -4,7 +4,7 @@ import type { Recovery, Settings } from '../../chain/index.js'
 import type { NodeReport } from '../../client/admin/node-reports.js'
 import type { StreamSummary } from '../../protocols/admin/service.js'
 import type { NewestSegment, StreamSize } from '../../client/stream-size.js'
-import type { CopyCount } from '../../features/redundancy/protocol/redundancy.pb.js'
+import type { CopyCount } from '../../protocols/redundancy/redundancy.pb.js'
 import type { Health } from './health.js'
 
 type Status = NonNullable<NodeReport['status']>

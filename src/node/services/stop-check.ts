@@ -10,16 +10,16 @@ import { majority } from '../../chain/index.js'
 import { shardsWanted } from '../../placement/holders.js'
 import { describeObstacle } from '../../protocols/admin/stop-obstacle.js'
 import { StopReservation } from './stop-reservation.js'
-import { HELD_PAGE } from '../../chain/pb/options.pb.js'
+import { nodesWith } from '../../protocols/redundancy/ranges.js'
 import type { SealedSegments } from '../../actors/sealed/sealed-segments.js'
 import type { SegmentList } from '../../actors/sealed/segment-list.js'
-import type { SegmentId } from '../../chain/index.js'
 import type { ShardManager } from '../../actors/lifecycle/shard-manager.js'
 import type { CatalogActor } from '../../cluster/catalog.js'
 import type { NodePeers } from '../components/node-peers.js'
 import type { SegmentOwner } from '../../actors/shard/segment-owner.js'
 import type { Clock } from '../../base/clock.js'
 import type { AskObstacles, StopObstacle } from '../../protocols/admin/service.js'
+import type { CopyCensus } from '../../cluster/census/copy-census.js'
 
 /** How long a shard may take to store the currently committed blocks, in ms. An up-to-date shard needs a few ms. */
 const CATCH_UP_MS = 1_000
@@ -34,9 +34,10 @@ export interface StopCheckOptions {
   /** peer id of this node */
   readonly self: string
   readonly shards: Pick<ShardManager, 'owners' | 'unopened'>
-  readonly peers: Pick<NodePeers, 'isUp' | 'cells' | 'askObstacles' | 'askHeld'>
-  readonly segments: Pick<SegmentList, 'all' | 'isArchived' | 'holdersOf'>
-  readonly sealedSegments: Pick<SealedSegments, 'serves'>
+  readonly peers: Pick<NodePeers, 'isUp' | 'cells' | 'askObstacles'>
+  readonly census: Pick<CopyCensus, 'countWithout'>
+  readonly segments: Pick<SegmentList, 'get' | 'firstNeeded' | 'holdersOf'>
+  readonly sealedSegments: Pick<SealedSegments, 'held'>
   readonly catalog: Pick<CatalogActor, 'ownNameOf'>
   readonly clock: Clock
 }
@@ -133,37 +134,24 @@ export class StopCheck {
    * stream with a single copy can't be read during any restart, whenever it happens.
    */
   async #lastCopies (connected: readonly string[]): Promise<StopObstacle[]> {
-    const { self, segments, sealedSegments, peers, catalog, clock } = this.#options
+    const { self, census, segments, sealedSegments: { held }, peers } = this.#options
     const members = peers.cells()
     const node = hostAmong(members, self)
-    const onlyHere = new Map<SegmentId, StopObstacle>()
-    for (const listed of segments.all()) {
-      const { segment, stream, number } = listed
-      const nodes = segments.holdersOf(listed, members).filter(holder => hostOf(holder) !== node).map(({ peerId }) =>
-        peerId
+    const counts = await census.countWithout(node, [...held.streams])
+    const obstacles = counts.flatMap(({ stream, name, nodes: copies }) => {
+      const elsewhere = copies.filter(({ peerId }) => connected.includes(peerId))
+      const onlyHere = held.of(stream).filter(({ number, state }) =>
+        state === 'sealed' && number >= segments.firstNeeded(stream) && nodesWith(elsewhere, number).length === 0
       )
-      if (nodes.length > 0 && sealedSegments.serves(segment) && !segments.isArchived(stream, number)) {
-        onlyHere.set(segment, { reason: 'last-copy', stream: catalog.ownNameOf(stream) ?? stream, number, nodes })
-      }
-    }
+      return onlyHere.flatMap(({ segment, number }): StopObstacle[] => {
+        const listed = segments.get(segment)
+        const holders = listed == null ? [] : segments.holdersOf(listed, members)
+        const nodes = holders.filter(holder => hostOf(holder) !== node).map(({ peerId }) => peerId)
+        return nodes.length === 0 ? [] : [{ reason: 'last-copy', stream: name, number, nodes }]
+      })
+    })
 
-    const silent = await Promise.all(connected.map(async peer => {
-      try {
-        for (let after: SegmentId | undefined; onlyHere.size > 0;) {
-          const page = await peers.askHeld(peer, { peer, after }, clock.timeout(ASK_TIMEOUT_MS))
-          page.filter(({ isOpen, isHere }) => isHere && !isOpen).forEach(({ segment }) => onlyHere.delete(segment))
-          if (page.length < HELD_PAGE) {
-            break
-          }
-          after = page.at(-1)!.segment
-        }
-        return []
-      } catch {
-        return [obstacleOf('no-answer', peer)]
-      }
-    }))
-
-    return onlyHere.size === 0 ? [] : [...silent.flat(), ...[...onlyHere.values()].slice(0, LAST_COPIES_MAX)]
+    return obstacles.slice(0, LAST_COPIES_MAX)
   }
 
   /**

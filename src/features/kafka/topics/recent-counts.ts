@@ -6,7 +6,7 @@ import { DeadlineError } from '../../../base/errors.js'
 import { lruCache } from '../../../base/lru-cache.js'
 import { areOnSameNodes } from '../../../placement/holders.js'
 import type { StreamId } from '../../../chain/index.js'
-import type { CopyCount } from '../../redundancy/protocol/redundancy.pb.js'
+import type { CopyCount } from '../../../protocols/redundancy/redundancy.pb.js'
 import type { GatewayRuntime } from '../runtime.js'
 
 /** number of partitions whose last counts are remembered: as many as a cluster can have */

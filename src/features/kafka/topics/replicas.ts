@@ -6,7 +6,7 @@ import { activeMembers, areOnSameNodes, isPlacedOn } from '../../../placement/ho
 import { hostAmong, nodesOf } from '../../../base/members.js'
 import type { Shard } from '../../../chain/index.js'
 import type { PlacementMember } from '../../../placement/holders.js'
-import type { CopyCount, NodeCopies } from '../../redundancy/protocol/redundancy.pb.js'
+import type { CopyCount, NodeCopies } from '../../../protocols/redundancy/redundancy.pb.js'
 
 /** What a gateway knows of a partition. */
 export interface PartitionFacts {

@@ -2,18 +2,13 @@ import { COUNTED_MAX } from '../../../chain/pb/options.pb.js'
 import { CALL_TABLE } from '../../../client/options.js'
 import { custom, Options } from '../../../base/options.js'
 import { isHashId, kindOf } from '../../../chain/index.js'
-import { REDUNDANCY } from '../protocol/calls.js'
+import { REDUNDANCY } from '../../../protocols/redundancy/calls.js'
+import { COUNT_TIMEOUT_MS } from '../../../client/admin/node-removal.js'
 import type { OptionTable } from '../../../base/options.js'
 import type { StreamId } from '../../../chain/index.js'
 import type { CoreClient } from '../../../client/core-client.js'
 import type { CallOptions } from '../../../client/options.js'
-import type { CopyCount } from '../protocol/redundancy.pb.js'
-
-/**
- * The time limit for a node's answer, in ms. It allows for the node's two rounds of questions to the other nodes, each
- * of which may take two seconds.
- */
-const ANSWER_MS = 6_000
+import type { CopyCount } from '../../../protocols/redundancy/redundancy.pb.js'
 
 export interface CountCopiesOptions extends CallOptions {
   /** the ids of streams or partitions @default all that the client may find, and the catalog */
@@ -47,22 +42,12 @@ export async function requestCounts (
       await router.call(
         { anyNodeTo: 'count the copies' },
         async (peer, signal) => await connector.dialer(REDUNDANCY).countCopies(peer, request, signal),
-        { signal, answerMs: ANSWER_MS }
+        { signal, answerMs: COUNT_TIMEOUT_MS }
       ))
     counts.push(...page)
   }
 
   return counts
-}
-
-/** Returns the names of the streams that should have a single copy, and have none on the nodes that are up. */
-export async function findLostSingleCopies (
-  client: Pick<CoreClient, 'context' | 'listStreams'>,
-  signal: AbortSignal | undefined
-): Promise<string[]> {
-  const counts = await requestCounts(client, { signal })
-
-  return counts.filter(({ wanted, copies }) => wanted === 1 && copies === 0).map(({ name }) => name)
 }
 
 /**

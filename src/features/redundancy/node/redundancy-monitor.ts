@@ -6,11 +6,10 @@
 import { Job } from '../../../actors/runtime/job.js'
 import { kindOf } from '../../../chain/index.js'
 import { countByZone } from '../../../placement/zones.js'
-import { isAtRisk } from './copy-census.js'
+import { isAtRisk } from '../../../cluster/census/copy-census.js'
 import type { StreamId } from '../../../chain/index.js'
 import type { Core } from '../../../node/feature.js'
-import type { CopyCount } from '../protocol/redundancy.pb.js'
-import type { CopyCensus } from './copy-census.js'
+import type { CopyCount } from '../../../protocols/redundancy/redundancy.pb.js'
 
 export const COUNT_EVERY_MS = 10_000
 /**
@@ -19,9 +18,10 @@ export const COUNT_EVERY_MS = 10_000
  */
 const COUNT_ALL_EVERY_MS = 5 * 60_000
 
-export type RedundancyMonitorOptions =
-  & Pick<Core, 'self' | 'segments' | 'shards' | 'members' | 'peers' | 'events' | 'meter' | 'pressure' | 'clock' | 'log'>
-  & { readonly census: Pick<CopyCensus, 'count'> }
+export type RedundancyMonitorOptions = Pick<
+  Core,
+  'self' | 'census' | 'segments' | 'shards' | 'members' | 'peers' | 'events' | 'meter' | 'pressure' | 'clock' | 'log'
+>
 
 export class RedundancyMonitor extends Job {
   readonly #options: RedundancyMonitorOptions

@@ -1,9 +1,12 @@
 /** Reports what this node has of a stream. */
-import { joined, without } from '../../../chain/heights.js'
-import type { SegmentOwner } from '../../../actors/shard/segment-owner.js'
-import type { Descriptor, Height, StreamId, Timestamp } from '../../../chain/index.js'
-import type { Core } from '../../../node/feature.js'
-import type { NewestListed, OpenShard, StreamInventory } from '../protocol/redundancy.pb.js'
+import { joined, without } from '../../chain/heights.js'
+import type { SegmentOwner } from '../../actors/shard/segment-owner.js'
+import type { Descriptor, Height, StreamId, Timestamp } from '../../chain/index.js'
+import type { NewestListed, OpenShard, StreamInventory } from '../../protocols/redundancy/redundancy.pb.js'
+import type { SegmentList } from '../../actors/sealed/segment-list.js'
+import type { SealedSegments } from '../../actors/sealed/sealed-segments.js'
+import type { ShardManager } from '../../actors/lifecycle/shard-manager.js'
+import type { Clock } from '../../base/clock.js'
 
 /**
  * A shard counts as a copy unless it lacks a committed block that is older than this, in microseconds. This tolerance
@@ -11,7 +14,12 @@ import type { NewestListed, OpenShard, StreamInventory } from '../protocol/redun
  */
 export const LAG_MICROS_MAX = 2_000_000
 
-export type InventoryOptions = Pick<Core, 'segments' | 'sealedSegments' | 'shards' | 'clock'>
+export interface InventoryOptions {
+  readonly segments: SegmentList
+  readonly sealedSegments: Pick<SealedSegments, 'held'>
+  readonly shards: Pick<ShardManager, 'owner' | 'ownersOf'>
+  readonly clock: Clock
+}
 
 /** Returns which segments of a stream this node has; undefined if this node knows no segment of the stream. */
 export function inventoryOf (stream: StreamId, options: InventoryOptions): StreamInventory | undefined {

@@ -1,5 +1,5 @@
 /** The permissions that the calls of `redundancy/1` need. `redundancy.proto` describes the calls. */
-import { defineCalls } from '../../../protocols/wire/calls.js'
+import { defineCalls } from '../wire/calls.js'
 import { RedundancyCall, RedundancyReply } from './redundancy.pb.js'
 
 export const REDUNDANCY = defineCalls('/catenary/redundancy/1', {
@@ -11,5 +11,6 @@ export const REDUNDANCY = defineCalls('/catenary/redundancy/1', {
   answer: RedundancyReply
 }, {
   inventory: { right: 'replicate', does: 'report', charge: 'cluster' },
-  countCopies: { right: 'describe', does: 'report', charge: 'budget' }
+  countCopies: { right: 'describe', does: 'report', charge: 'budget' },
+  countWithout: { right: 'maintain', does: 'report', charge: 'cluster' }
 })

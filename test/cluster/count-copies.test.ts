@@ -1,9 +1,9 @@
 import { expect } from 'chai'
-import { replicasOf } from '../../../src/features/kafka/topics/replicas.js'
-import { countCopies } from '../../../src/features/redundancy/count-copies.js'
-import type { Shard } from '../../../src/chain/index.js'
-import type { CopyCount, StreamInventory } from '../../../src/features/redundancy/protocol/redundancy.pb.js'
-import type { CountedStream } from '../../../src/features/redundancy/count-copies.js'
+import { replicasOf } from '../../src/features/kafka/topics/replicas.js'
+import { countCopies } from '../../src/cluster/census/count-copies.js'
+import type { Shard } from '../../src/chain/index.js'
+import type { CopyCount, StreamInventory } from '../../src/protocols/redundancy/redundancy.pb.js'
+import type { CountedStream } from '../../src/cluster/census/count-copies.js'
 
 /** A node is named after its zone and a number. */
 const node = (peerId: string): Shard => ({ peerId, incarnation: peerId, zone: peerId[0]! })

@@ -1,26 +1,50 @@
-/** Counts the copies of streams by asking the nodes what they have. Any node can do it, for any stream. */
-import { withTimeout } from '../../../base/deadline.js'
-import { COUNTED_MAX } from '../../../chain/pb/options.pb.js'
-import { dialCalls } from '../../../protocols/wire/calls.js'
-import { REDUNDANCY } from '../protocol/calls.js'
-import { countCopies } from '../count-copies.js'
+/**
+ * Counts the copies of streams by asking the nodes what they have. Any node can do it, for any stream. A count begins
+ * with the catalog's list of streams, and needs a copy of each segment up to the stream's head. So what no node knows
+ * counts as missing, never as safe.
+ */
+import { withTimeout } from '../../base/deadline.js'
+import { COUNTED_MAX } from '../../chain/pb/options.pb.js'
+import { dialCalls } from '../../protocols/wire/calls.js'
+import { REDUNDANCY } from '../../protocols/redundancy/calls.js'
+import { countCopies } from './count-copies.js'
 import { inventoryOf, newestListedOf } from './inventory.js'
-import type { Shard, StreamId } from '../../../chain/index.js'
-import type { Core } from '../../../node/feature.js'
-import type { DialerOf } from '../../../protocols/wire/calls.js'
-import type { CopyCount, StreamInventory } from '../protocol/redundancy.pb.js'
-import type { Answer, CountedStream } from '../count-copies.js'
+import type { Shard, StreamId } from '../../chain/index.js'
+import type { DialerOf } from '../../protocols/wire/calls.js'
+import type {
+  CensusPage,
+  CopyCount,
+  CountWithoutRequest,
+  StreamInventory
+} from '../../protocols/redundancy/redundancy.pb.js'
+import type { Answer, CountedStream } from './count-copies.js'
 import type { InventoryOptions } from './inventory.js'
+import type { CatalogActor } from '../catalog.js'
+import type { StreamHeads } from '../../actors/sealed/stream-heads.js'
+import type { Members } from '../../base/members.js'
+import type { ShardPeers } from '../../actors/ports.js'
+import type { Network } from '../../protocols/wire/network.js'
+import type { Logger } from '../../base/log.js'
 
 /** how long a node may take to report which segments it has, in ms. After that, its copies don't count */
 const ASK_TIMEOUT_MS = 2_000
 
-export type CopyCensusOptions =
-  & InventoryOptions
-  & Pick<
-    Core,
-    'self' | 'catalog' | 'heads' | 'members' | 'peers' | 'storage' | 'network' | 'addressesOf' | 'log'
+export interface CopyCensusOptions extends InventoryOptions {
+  /** peer id of this node */
+  readonly self: string
+  readonly catalog: Pick<
+    CatalogActor,
+    'allStreams' | 'archivedBelow' | 'assignedTo' | 'companionOf' | 'ownNameOf' | 'predatesRestore' | 'whyGone'
   >
+  readonly catalogStream: { catchUp(): Promise<void> }
+  readonly heads: Pick<StreamHeads, 'of'>
+  readonly members: Members
+  readonly peers: Pick<ShardPeers, 'incarnationOf' | 'isUp'>
+  readonly storage: { readonly incarnation: string }
+  readonly network: Network
+  readonly addressesOf: (peer: string) => readonly string[]
+  readonly log: Logger
+}
 
 /** A stream whose copies are being counted. */
 interface Tally extends CountedStream {
@@ -49,9 +73,45 @@ export class CopyCensus {
    * Streams that the catalog doesn't name are left out.
    */
   async count (streams: readonly StreamId[]): Promise<CopyCount[]> {
+    return await this.#count([...new Set(streams)].flatMap(stream => this.#subjectOf(stream) ?? []), [])
+  }
+
+  /**
+   * Like `count`, as if a node were gone with all its cells. A count's `nodes` still has what they have. A companion
+   * isn't counted with its stream.
+   */
+  async countWithout (node: string, streams: readonly StreamId[]): Promise<CopyCount[]> {
+    const tallies = streams.flatMap(stream => this.#tallyOf(stream) ?? [])
+
+    return await this.#count(tallies.map(own => ({ own, companion: undefined })), this.#cellsOf(node))
+  }
+
+  /** Counts one page of all streams without a node. @throws if the catalog can't be read to its end */
+  async pageWithout ({ node, after = '' }: CountWithoutRequest): Promise<CensusPage> {
+    const { catalog, catalogStream } = this.#options
+    await catalogStream.catchUp()
+    const later = [...catalog.allStreams.byId.keys()].filter(stream => stream > after).sort()
+    const page = later.slice(0, COUNTED_MAX)
+    const leaving = this.#cellsOf(node)
+    const isGivenUp = ({ stream, copies, nodes }: CopyCount): boolean =>
+      copies === 0 && nodes.every(({ peerId }) => !leaving.includes(peerId)) &&
+      (catalog.whyGone(stream) != null || catalog.predatesRestore(stream))
+    const counts = await this.countWithout(node, page)
+
+    return {
+      counts: counts.filter(count => !isGivenUp(count)),
+      next: later.length > page.length ? page.at(-1) : undefined
+    }
+  }
+
+  #cellsOf (node: string): string[] {
+    return this.#options.members.cells().filter(({ peerId, host }) => peerId === node || host === node)
+      .map(({ peerId }) => peerId)
+  }
+
+  async #count (subjects: readonly Subject[], leaving: readonly string[]): Promise<CopyCount[]> {
     const { members } = this.#options
-    const subjects = [...new Set(streams)].flatMap(stream => this.#subjectOf(stream) ?? [])
-    const countOf = ({ own, companion }: Subject): CopyCount => countCopies(own, companion, members.cells())
+    const countOf = ({ own, companion }: Subject): CopyCount => countCopies(own, companion, members.cells(), leaving)
     const silent = new Set<string>()
 
     // Usually the shards of the newest segment have everything, so the other nodes aren't asked.
@@ -79,11 +139,15 @@ export class CopyCensus {
   #tallyOf (stream: StreamId): Tally | undefined {
     const { catalog, heads } = this.#options
     const head = heads.of(stream)
-    const newest = head && newestListedOf(head.descriptor)
-    const name = catalog.ownNameOf(stream) ?? catalog.state.genesis.descriptor.settings.name
 
-    return newest &&
-      { stream, name, newest, archivedBelow: catalog.archivedBelow(stream), answers: [], asked: new Set() }
+    return head && {
+      stream,
+      name: catalog.ownNameOf(stream)!,
+      newest: newestListedOf(head.descriptor),
+      archivedBelow: catalog.archivedBelow(stream),
+      answers: [],
+      asked: new Set()
+    }
   }
 
   #likelyHoldersOf ({ own, companion }: Subject): string[] {

@@ -6,6 +6,7 @@ import { isSameShard } from '../../chain/index.js'
 import { activeMembers, areOnSameNodes, shardsWanted } from '../../placement/holders.js'
 import { countByZone, zonesApart } from '../../placement/zones.js'
 import { countNodes, hostAmong, nodesOf } from '../../base/members.js'
+import { covers } from '../../protocols/redundancy/ranges.js'
 import type { Shard, StreamId } from '../../chain/index.js'
 import type { PlacementMember } from '../../placement/holders.js'
 import type {
@@ -15,7 +16,7 @@ import type {
   SegmentRange,
   StreamInventory,
   ZoneMajority
-} from './protocol/redundancy.pb.js'
+} from '../../protocols/redundancy/redundancy.pb.js'
 
 /** A node that has answered, with its present data directory and zone. */
 export interface Answer {
@@ -65,16 +66,20 @@ interface Survey {
  *
  * @param companion - the stream with the survivors of its compactions, if it has one. These survivors need as many
  * copies as the stream's other records
+ * @param leaving - the peer ids of cells whose copies are listed, but not counted
  */
 export function countCopies (
   counted: CountedStream,
   companion: CountedStream | undefined,
-  members: readonly PlacementMember[]
+  members: readonly PlacementMember[],
+  leaving: readonly string[] = []
 ): CopyCount {
   const { stream, name, answers } = counted
   const own = surveyOf(counted)
   const survivors = companion && surveyOf(companion)
-  const runs = [...runsOf(own), ...survivors == null ? [] : runsOf(survivors)].map(run => oncePerNode(run, members))
+  const runs = [...runsOf(own), ...survivors == null ? [] : runsOf(survivors)]
+    .map(run => ({ ...run, nodes: run.nodes.filter(({ peerId }) => !leaving.includes(peerId)) }))
+    .map(run => oncePerNode(run, members))
   const wanted = shardsWanted({ name, replication: own.newest.replication }, members)
   const shortSegments = segmentsIn(runs.filter(({ nodes }) => nodes.length < wanted))
   const silent = members.filter(({ peerId }) => answers.every(({ node }) => node.peerId !== peerId))
@@ -91,15 +96,9 @@ export function countCopies (
     nodes: nodeCopiesOf(own, survivors),
     unanswered: shortSegments === 0 ? [] : silent.map(({ peerId }) => peerId),
     hasMoved: own.hasMoved || (survivors != null && wasWrittenElsewhere(survivors, own.newest.shards)),
-    newest: own.newest
+    newest: own.newest,
+    needed: own.needed
   }
-}
-
-/**
- * Returns true if these ranges, which are ascending and don't touch each other, include all segments of another range.
- */
-export function covers (ranges: readonly SegmentRange[], { from, to }: SegmentRange): boolean {
-  return from >= to || ranges.some(range => range.from <= from && to <= range.to)
 }
 
 function surveyOf ({ newest: announced, archivedBelow, answers }: CountedStream): Survey {

@@ -1,0 +1,29 @@
+import { REDUNDANCY } from '../../protocols/redundancy/calls.js'
+import { served } from '../served.js'
+import type { Access } from '../../access/access.js'
+import type { StreamId } from '../../chain/index.js'
+import type { CopyCensus } from '../../cluster/census/copy-census.js'
+import type { Served } from '../served.js'
+
+export interface CensusServiceOptions {
+  readonly cluster: StreamId
+  readonly census: CopyCensus
+  readonly access: Pick<Access, 'may'>
+}
+
+/** Returns the protocol with which nodes and clients count the copies of streams. */
+export function servedCensus ({ cluster, census, access }: CensusServiceOptions): Served {
+  // Any client that knows the cluster's id may find the catalog, so the right `find` would protect nothing there.
+  // Counting the catalog's copies therefore requires the right to read it.
+  const maySee = (caller: string, stream: StreamId): boolean =>
+    access.may(caller, stream === cluster ? 'read' : 'find', { stream })
+
+  return served(REDUNDANCY, {
+    inventory: async streams => census.inventories(streams),
+    async countCopies ({ streams, withCatalog }, caller) {
+      const asked = withCatalog === true ? [cluster, ...streams] : streams
+      return await census.count(asked.filter(stream => maySee(caller, stream)))
+    },
+    countWithout: async request => await census.pageWithout(request)
+  })
+}

@@ -98,6 +98,7 @@ const LIMITS: ReadonlyArray<readonly [string, ...number[]]> = [
   ['a heartbeat only every #', constant('protocols/replicate/link', 'SPARSE_HEARTBEAT_MS')],
   ['its receiver allows #', constant('protocols/replicate/link', 'SPARSE_HEARTBEAT_MS')],
   ['waits longer, for up to #', Math.ceil((SILENCE_MS + GAPS_TOLERATED * (GAP_MS_MAX - USUAL_GAP_MS)) / 1_000) * 1_000],
+  ['tries again after up to #', constant('actors/maintenance/stream-reconciler', 'RETRY_MS_MAX')],
   ['A message is at most # plus #', FRAME_BYTES_MAX, REPLICATE_BYTES_MAX - FRAME_BYTES_MAX],
   [
     '# of messages may be in flight, and up to #',

@@ -27,7 +27,8 @@ const HARMLESS: Record<string, string> = {
     `acceptDifferences acceptErased acceptLoss acceptTorn acceptUnsigned ackWhen credential delayMs expiresMs force
     graceMs group.from ifExists joinKey keepAll lowerEpochs newDirectory open operators founders recoveries recoveryKeys
     recoverStream.recoveryKey recoverStream.keep takeOver trust trustKeys uses count verify.from tombstone reserve
-    poll.limit longPoll.limit fetchBatch.limit limitBytes info.last kafkaClientCa kafkaOauth consoleHosts`,
+    poll.limit longPoll.limit fetchBatch.limit limitBytes info.last kafkaClientCa kafkaOauth consoleHosts
+    dropDeadLetters`,
   'undefined is the usual way to leave a switch off':
     'crlf follow fresh inspect mixPartitions once proof provisional repeated repeatKeys sign kafkaRequireTls',
   'an omitted setting keeps its value, or gets its default':

@@ -13,8 +13,6 @@ export const LEVEL_MIN: number = 1
 export const LEVEL_MAX: number = 3
 /** From this level on, a cluster merges or forgets old entries of its state, instead of refusing new ones. */
 export const AGELESS_LEVEL = 3
-/** From this level on, the catalog refuses to remove a stream with the state of Kafka's groups. */
-export const LOSSES_LEVEL = 3
 /** the version and the supported levels of this build, which a node reports to the catalog */
 export const BUILD = { version: VERSION, levelMin: LEVEL_MIN, levelMax: LEVEL_MAX }
 

@@ -942,16 +942,12 @@ describe('grants in the catalog', () => {
       ])
   })
 
-  it("a stream of Kafka's groups can only be removed below level 3, where older nodes accept that", () => {
+  it("the removal of a stream of Kafka's groups stays valid, because older nodes apply it", () => {
     const name = groupStreamName('', 'kafka-0')
     const { streamId } = hashOf(streamGenesis(NODE, name))
-    const outcomesAt = (level: number): Array<string | undefined> => {
-      const founded = foundCatalog(catalogGenesis({ operators: [OPERATOR], open: false, level }))
-      const removed = signed(OPERATOR, { streamRemoved: { streamId, graceMs: 0 } })
-      return apply(founded, streamNamed(NODE, name), removed).map(err => err?.name)
-    }
+    const removed = signed(OPERATOR, { streamRemoved: { streamId, graceMs: 0 } })
 
-    expect([2, 3].map(outcomesAt)).to.deep.equal([[undefined, undefined], [undefined, 'InvalidArgumentError']])
+    expect(apply(state, streamNamed(NODE, name), removed)).to.deep.equal([undefined, undefined])
   })
 
   it('a revocation applies to all streams that match its pattern, including their own access lists', () => {

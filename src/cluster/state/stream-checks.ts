@@ -15,7 +15,6 @@ import { isUserId } from '../../access/users.js'
 import { access } from './access.js'
 import { members } from './members.js'
 import { firstPartitionOf, partitionCount } from './partitions.js'
-import { LOSSES_LEVEL } from '../../base/level.js'
 import { countNodes } from '../../base/members.js'
 import type { CatenaryError } from '../../base/errors.js'
 import type { ApplyContext } from './catalog-module.js'
@@ -73,9 +72,12 @@ export function checkAssigned (
   return whyNotAllowed(name, 'assignment')
 }
 
-/** Checks that a stream's kind may be removed. Below `LOSSES_LEVEL`, that includes the streams of Kafka's groups. */
-export function checkRemovable ({ name }: NamedStream, { level }: ApplyContext): CatenaryError | undefined {
-  return level < LOSSES_LEVEL && kindOf(name).name === 'group' ? undefined : whyNotAllowed(name, 'removal')
+/**
+ * Checks that a stream's kind may be removed. The catalog has always accepted that for the streams of Kafka's groups,
+ * and must judge as older nodes do. So only the node that receives such a command refuses it.
+ */
+export function checkRemovable ({ name }: NamedStream): CatenaryError | undefined {
+  return kindOf(name).name === 'group' ? undefined : whyNotAllowed(name, 'removal')
 }
 
 /** Checks the creator's permission for a new stream, a pipeline's stream, or further partitions. */

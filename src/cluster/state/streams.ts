@@ -185,7 +185,7 @@ export const streams: CatalogModule<Streams> = {
       if (graceMs > GRACE_MS_MAX) {
         return new InvalidArgumentError(`A grace of ${graceMs} ms is over the limit of ${GRACE_MS_MAX}`)
       }
-      const wrong = checkAdmin(named, 'remove', standing) ?? checkRemovable(named, standing) ??
+      const wrong = checkAdmin(named, 'remove', standing) ?? checkRemovable(named) ??
         checkWhole(part, named, 'remove')
       if (wrong != null) {
         return wrong

@@ -84,7 +84,7 @@ function definitionOf (field: protobuf.Field): string {
     ...['as', 'choices', 'clamp'].flatMap(name => option(name) == null ? [] : `${name} ${option(name)}`),
     ...max == null ? [] : [`max ${max}`],
     ...option('protocol_version') == null ? [] : [`protocol version ${option('protocol_version')}`],
-    `level ${option('level') ?? 1}`
+    option('receiver_level') == null ? `level ${option('level') ?? 1}` : `receiver's level ${option('receiver_level')}`
   ].join(', ')
 }
 

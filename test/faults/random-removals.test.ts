@@ -1,6 +1,6 @@
 /**
- * Streams with one to three copies move, and are trimmed, locked and archived, while nodes restart and all gossip is lost.
- * Then a node dies. Whoever removes a member without `force`, no acknowledged record may be lost with it.
+ * Streams with one to three copies move, and are trimmed, locked and archived, while nodes restart and all gossip is
+ * lost. Then a node dies. No caller that removes a member without `force` may lose an acknowledged record with it.
  */
 import { expect } from 'chai'
 import fc from 'fast-check'

@@ -16,6 +16,7 @@ const FIELD_OPTIONS = [
   '(omit_empty)',
   '(level)',
   '(protocol_version)',
+  '(receiver_level)',
   'packed',
   'proto3_optional'
 ]

@@ -1,6 +1,6 @@
 /**
- * Decides whether a sealed segment's copy may be deleted. That takes a signed statement from each node that has to store
- * the segment, based on members and assignments that are at least as new as this node's.
+ * Decides whether a sealed segment's copy may be deleted. That takes a signed statement from each node that has to
+ * store the segment, based on members and assignments that are at least as new as this node's.
  */
 import { withTimeout } from '../../base/deadline.js'
 import { STATED_MAX } from '../../chain/pb/options.pb.js'
@@ -84,7 +84,8 @@ export class Statements {
         : await withTimeout(clock, ATTEST_TIMEOUT_MS, signal, async limit => await peers.attest(holder, asked, limit))
       const stated = segments.filter(segment => left.has(segment))
       stated.forEach(segment => this.#stated.set(`${holder} ${segment}`, basis))
-      for (const segment of stated.length > 0 ? stated : asked) {
+      const answered = stated.length > 0 ? stated : asked
+      for (const segment of answered) {
         left.delete(segment)
       }
     }

@@ -73,17 +73,32 @@ export class CopyCensus {
    * Streams that the catalog doesn't name are left out.
    */
   async count (streams: readonly StreamId[]): Promise<CopyCount[]> {
-    return await this.#count([...new Set(streams)].flatMap(stream => this.#subjectOf(stream) ?? []), [])
+    const { members } = this.#options
+    const subjects = [...new Set(streams)].flatMap(stream => this.#subjectOf(stream) ?? [])
+    const countOf = ({ own, companion }: Subject): CopyCount => countCopies(own, companion, members.cells())
+    const silent = new Set<string>()
+
+    // Usually the shards of the newest segment have everything, so the other nodes aren't asked.
+    await this.#ask(subjects, subject => this.#likelyHoldersOf(subject), silent)
+    const first = new Map(subjects.map(subject => [subject, countOf(subject)]))
+    const doubtful = new Set([...first].filter(([, count]) => isAtRisk(count)).map(([subject]) => subject))
+    await this.#askAll([...doubtful], silent)
+
+    return [...first].map(([subject, count]) => doubtful.has(subject) ? countOf(subject) : count)
   }
 
   /**
    * Like `count`, as if a node were gone with all its cells. A count's `nodes` still has what they have. A companion
-   * isn't counted with its stream.
+   * isn't counted with its stream. All cells are asked, because the caller decides whose copies count, and how many it
+   * needs.
    */
   async countWithout (node: string, streams: readonly StreamId[]): Promise<CopyCount[]> {
     const tallies = streams.flatMap(stream => this.#tallyOf(stream) ?? [])
+    await this.#askAll(tallies.map(own => ({ own, companion: undefined })), new Set())
+    const members = this.#options.members.cells()
+    const leaving = this.#cellsOf(node)
 
-    return await this.#count(tallies.map(own => ({ own, companion: undefined })), this.#cellsOf(node))
+    return tallies.map(tally => countCopies(tally, undefined, members, leaving))
   }
 
   /** Counts one page of all streams without a node. @throws if the catalog can't be read to its end */
@@ -107,21 +122,6 @@ export class CopyCensus {
   #cellsOf (node: string): string[] {
     return this.#options.members.cells().filter(({ peerId, host }) => peerId === node || host === node)
       .map(({ peerId }) => peerId)
-  }
-
-  async #count (subjects: readonly Subject[], leaving: readonly string[]): Promise<CopyCount[]> {
-    const { members } = this.#options
-    const countOf = ({ own, companion }: Subject): CopyCount => countCopies(own, companion, members.cells(), leaving)
-    const silent = new Set<string>()
-
-    // Usually the shards of the newest segment have everything, so the other nodes aren't asked.
-    await this.#ask(subjects, subject => this.#likelyHoldersOf(subject), silent)
-    const first = new Map(subjects.map(subject => [subject, countOf(subject)]))
-    const doubtful = new Set([...first].filter(([, count]) => isAtRisk(count)).map(([subject]) => subject))
-    const all = members.cells().map(({ peerId }) => peerId)
-    await this.#ask([...doubtful], () => all, silent)
-
-    return [...first].map(([subject, count]) => doubtful.has(subject) ? countOf(subject) : count)
   }
 
   /** Returns the inventories of this node. */
@@ -187,6 +187,11 @@ export class CopyCensus {
         this.#options.log('could not count the copies on %s: %e', peer, err)
       })
     }))
+  }
+
+  async #askAll (subjects: readonly Subject[], silent: Set<string>): Promise<void> {
+    const all = this.#options.members.cells().map(({ peerId }) => peerId)
+    await this.#ask(subjects, () => all, silent)
   }
 
   async #askNode (peer: string, tallies: readonly Tally[]): Promise<void> {

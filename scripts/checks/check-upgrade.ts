@@ -1,7 +1,8 @@
 /**
  * Checks an upgrade of three processes under load from native clients of both builds and a Kafka client: it upgrades
  * them one by one, rolls them back, upgrades them again, and raises the level. No acknowledged record may be lost or
- * repeated, mixed nodes must have identical snapshots, and the older build's backup must restore.
+ * repeated, mixed nodes must have identical snapshots, and the older build's backup must restore. While the builds are
+ * mixed, a node of each build is drained, and a stream that has left it is trimmed.
  *
  * Without an argument, this build is the older one, and `test/upgrade/next-build.ts` the newer. With a tag or a commit,
  * that is built as the older one, and this build is the newer. If that raises the level to 2, each feature of this
@@ -23,6 +24,7 @@ import { OPERATOR_KEY_FILE } from '../../src/transport/keys.js'
 import { eventually, failureOf } from '../../test/cluster/eventually.js'
 import { logIn, PASSWORD } from '../../test/features/kafka/acl-client.js'
 import * as own from '../../test/upgrade/build.js'
+import { drainAndTrim } from '../../test/upgrade/drain-and-trim.js'
 import { createJobs, LEVEL_2 } from '../../test/upgrade/level-2.js'
 import { buildNext } from '../../test/upgrade/next-build.js'
 import { snapshotHashes } from '../../test/upgrade/snapshots.js'
@@ -35,6 +37,10 @@ import type { Build } from '../../test/upgrade/next-build.js'
 const NODES = [0, 1, 2]
 /** the node that asks for a second cell */
 const WITH_CELLS = 2
+/** the node that is drained while the other two have another build */
+const DRAINED = 2
+/** the level of the first build whose nodes know the heads of all streams */
+const HEADS_LEVEL = 3
 const REMEDY = 'run catenary cluster upgrade'
 const PAUSE_MS = 40
 /** so that segments are sealed during each step */
@@ -130,6 +136,24 @@ async function check (older: Build, newer: Build): Promise<void> {
       `node-${index + 1} can be stopped`,
       async () => (await client.cluster.stopObstacles(nodes[index]!.peerId, { reserve: false })).length === 0
     )
+  const drainedBuilds = new Set<Build>()
+  const drainOnce = async (build: Build): Promise<void> => {
+    if (drainedBuilds.has(build)) {
+      return
+    }
+    drainedBuilds.add(build)
+    const name = build === older ? 'older' : 'newer'
+    await drainAndTrim([client, olderClient], {
+      ...nodes[DRAINED]!,
+      knowsHeads: build.BUILD.levelMax >= HEADS_LEVEL,
+      async whileStopped (work) {
+        await processes.get(DRAINED)!.stop()
+        await work()
+        await start(DRAINED, build)
+      }
+    }, name)
+    await progressed(`drained the only ${name} node, which refused a trimmed record, and read without it`)
+  }
 
   const addsLevel2 = older.BUILD.levelMax === 1
   if (addsLevel2) {
@@ -151,6 +175,7 @@ async function check (older: Build, newer: Build): Promise<void> {
         const hashes = new Set(await snapshotHashes(client))
         strictEqual(hashes.size, 1, 'The snapshots of the nodes differ')
         report(`the mixed nodes have the same snapshot, ${[...hashes][0]!.slice(0, 16)}`)
+        await drainOnce(build === newer ? older : newer)
       }
     }
     // The rollback after the first refusals shows that they have left nothing behind.

@@ -36,7 +36,7 @@ describe('a reader that has had every record before a trim', () => {
     await cluster.sleep(300)
     const connection = await leader()
     await Promise.all(Array.from({ length: producers }, async (_, id) => {
-      const records = [batchOf(['old'], { id, epoch: 0, sequence: 0 }, [], ['old'])]
+      const records = [batchOf(['old'], { id, epoch: 0, sequence: 0 }, [cluster.wallMs()], ['old'])]
       const topicData = [{ name: TOPIC, partitionData: [{ index: 0, records }] }]
       await connection.ask('Produce', 7, { acks: -1, timeoutMs: 5_000, topicData })
     }))

@@ -106,6 +106,8 @@ export class ProducerSimulation extends RaceCluster {
   }
 
   #check (): void {
+    const hasBatches = [...this.#acknowledged.values()].some(offset => offset >= 0)
+    must(hasBatches, () => "none of the producers' batches was acknowledged")
     for (const [value, offset] of this.#acknowledged) {
       const height = this.#written.get(value)
       must(height != null, () => `record ${value} was acknowledged with offset ${offset}, and is lost`)
@@ -131,7 +133,7 @@ export class ProducerSimulation extends RaceCluster {
     let before = Promise.resolve(true)
     for (let sequence = 0, left = BATCHES_IN_FLIGHT; left > 0; left--) {
       const values = Array.from({ length: randomInteger(this.random, 1, 3) }, (_, at) => `${id}.${sequence + at}`)
-      const batch = batchOf(values, { id, epoch: 0, sequence }, [], values)
+      const batch = batchOf(values, { id, epoch: 0, sequence }, values.map(() => this.wallMs()), values)
       before = this.#deliver(batch, values, before)
       sequence += values.length
       await this.sleep(600 * random(this.random) ** 2)

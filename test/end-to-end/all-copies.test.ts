@@ -134,6 +134,8 @@ describe('erasing a record', () => {
         await using file = await open(sealed!, 'r+')
         await file.write('X', (await readFile(sealed!)).indexOf(MARKER) + MARKER.length)
         await client.scrub()
+        // The scrub only marks the segment. Its file is moved when the repair begins.
+        await eventually('the damaged file is set aside', async () => await inFiles(/quarantined/) !== '')
       },
       read: async () => await inFiles(/quarantined/)
     },

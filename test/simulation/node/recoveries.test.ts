@@ -151,12 +151,16 @@ describe('a recovery on simulated nodes', () => {
   })
 
   it('reports a segment that no node has, fails to read it, and takes it from a backup without a key', async () => {
+    // The first two nodes are lost before the third one has copied the first segment.
+    const repairers = cluster.machines.filter(machine => !doomed.includes(machine))
+      .map(({ life }) => Object.assign(life!.core!.runtime.repairer as object, { due: () => [] }))
     await append('a')
     await addShard()
     await append('b')
     const backup = await backUp()
     const { baseHeight } = ownerAt(survivor())!.descriptor
     await lose()
+    repairers.forEach(repairer => Reflect.deleteProperty(repairer, 'due'))
     const { missing } = await cluster.until(cluster.operator.recoverStream('orders', { acceptLoss: true }))
 
     expect(missing).to.deep.equal([{ from: 0, to: baseHeight }])

@@ -7,7 +7,8 @@ import { addWithin } from '../base/add-within.js'
 import { InvalidArgumentError, MalformedRecordError } from '../base/errors.js'
 import { bytesEqual, concat, fromBase64Url, fromText, toBase64, toBase64Url, toText } from './bytes.js'
 import { isSignedBy } from './ed25519.js'
-import { decodeRecord, encodeRecord } from './records.js'
+import { BlockCursor } from './frame.js'
+import { decodeRecord, encodeRecord, hasHeader } from './records.js'
 import { sha256 } from './sha256.js'
 import { isPeerId } from './ids.js'
 import type { Clock } from '../base/clock.js'
@@ -119,25 +120,28 @@ export function isTimely ({ signedAtMs }: Pick<RecordSignature, 'signedAtMs'>, t
 export type SigningTimes = readonly [oldestMs: number, newestMs: number]
 
 /**
- * Returns when the records of a frame were signed. Returns undefined unless its first record has a valid signature for
- * the partition, so that a frame of unsigned records costs almost nothing.
+ * Returns when the records of a frame were signed. Returns undefined unless its first signature is valid for the
+ * partition, so that a tool can still copy the signed records of another stream.
+ *
+ * @throws {MalformedRecordError} if a block is no record
  */
 export function signingTimesOf (frame: Frame, partition: StreamId): SigningTimes | undefined {
-  const [first] = frame.data()
-  if (first == null || authorOf(first, partition) == null) {
-    return undefined
-  }
-  let oldestMs = Infinity
-  let newestMs = -Infinity
-  for (const data of frame.data()) {
-    const signature = signatureOfRecord(data)
-    if (signature != null) {
-      oldestMs = Math.min(oldestMs, signature.signedAtMs)
-      newestMs = Math.max(newestMs, signature.signedAtMs)
+  let times: SigningTimes | undefined
+  for (const cursor = new BlockCursor(frame); cursor.next();) {
+    // A master calls this for every frame, so unsigned records aren't decoded.
+    const mayBeSigned = cursor.dataBytes > HEADER_VALUE_BYTES && hasHeader(cursor.data, SIGNATURE_HEADER)
+    const signedAtMs = mayBeSigned ? signatureOfRecord(cursor.data)?.signedAtMs : undefined
+    if (signedAtMs == null) {
+      continue
     }
+    if (times == null && authorOf(cursor.data, partition) == null) {
+      return undefined
+    }
+    const [oldestMs, newestMs] = times ?? [signedAtMs, signedAtMs]
+    times = [Math.min(oldestMs, signedAtMs), Math.max(newestMs, signedAtMs)]
   }
 
-  return [oldestMs, newestMs]
+  return times
 }
 
 /**

@@ -100,7 +100,7 @@ export function idOfRecord (bytes: Uint8Array): Uint8Array | undefined {
   cursor.skipOptional('the key')
   for (let left = cursor.headers(), index = 0; index < left; index++) {
     const nameAt = cursor.skipName(index)
-    if (isIdHeader(bytes, nameAt, cursor.at)) {
+    if (isName(ID_HEADER, bytes, nameAt, cursor.at)) {
       id = cursor.optional('the value of a header')
     } else {
       cursor.skipOptional('the value of a header')
@@ -111,12 +111,32 @@ export function idOfRecord (bytes: Uint8Array): Uint8Array | undefined {
   return id
 }
 
-function isIdHeader (bytes: Uint8Array, from: number, to: number): boolean {
-  if (to - from !== ID_HEADER.length) {
+/**
+ * Returns true if a record has a header with this ASCII name, without decoding the record.
+ *
+ * @throws {MalformedRecordError} if its headers can't be read
+ * @internal
+ */
+export function hasHeader (bytes: Uint8Array, name: string): boolean {
+  const cursor = new RecordCursor(bytes)
+  cursor.skipOptional('the key')
+  for (let left = cursor.headers(), index = 0; index < left; index++) {
+    const nameAt = cursor.skipName(index)
+    if (isName(name, bytes, nameAt, cursor.at)) {
+      return true
+    }
+    cursor.skipOptional('the value of a header')
+  }
+
+  return false
+}
+
+function isName (name: string, bytes: Uint8Array, from: number, to: number): boolean {
+  if (to - from !== name.length) {
     return false
   }
   let at = from
-  while (at < to && bytes[at] === ID_HEADER.charCodeAt(at - from)) {
+  while (at < to && bytes[at] === name.charCodeAt(at - from)) {
     at++
   }
 

@@ -260,6 +260,23 @@ describe('signed records', () => {
     })
   }
 
+  it('are refused for their time if they follow an unsigned record in their batch', async () => {
+    const stream = await create()
+    await stream.append({ value: 'before' }, { sign: true })
+    await setClocks(7_200_000)
+    await stream.alter({ segmentBytes: 2 * 65_536 })
+    await setClocks(0)
+    const unsigned = encodeRecord({ headers: [], value: Buffer.alloc(500), time: cluster.now() })
+    const committing = client.transaction(tx => {
+      tx.append(stream, unsigned)
+      tx.append(stream, { value: 'committed' }, { sign: true })
+    })
+
+    expect((await failureOf(committing)).message).to.contain('so readers would reject it')
+    expect(await produceAll(stream, [[unsigned, signedFor(stream, 'produced')]])).to.deep.equal([KAFKA.invalidRecord])
+    expect(await signedValuesOf(stream)).to.deep.equal(['before'])
+  })
+
   it('have signed dead letters if their group has authors', async () => {
     const jobs = await create()
     const dead = await create()

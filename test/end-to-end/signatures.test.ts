@@ -289,6 +289,27 @@ describe('signed records', () => {
     expect(await signedValuesOf(dead)).to.deep.equal(['bad'])
   })
 
+  it("give no signature to the dead letter of a record that the group's authors haven't written", async () => {
+    const jobs = await create()
+    const dead = await create()
+    const { token } = await jobs.append({ value: 'first' }, { sign: true })
+    await jobs.append({ value: 'forged' })
+    await jobs.append((await jobs.fetch(token)).data)
+    await jobs.append({ value: 'last' }, { sign: true })
+    const careless = jobs.group('work', { from: 'start' })
+    const rejecting = careless.consume(async delivery => await delivery.term('bad'))
+    await eventually('all are dead letters', async () => (await careless.deadLetters().catch(() => [])).length === 4)
+    await Promise.all([careless.close(), rejecting])
+    const authors = [client.peerId]
+    const group = jobs.group('work', { authors, deadLetters: dead.name })
+    const consuming = group.consume(() => {})
+    await eventually('the dead letters are copied', async () => (await dead.poll()).length === 4)
+    await Promise.all([group.close(), consuming])
+    const accepted = await collect(dead.stream({ authors, onRejected: () => {} }))
+
+    expect(accepted.map(block => block.text())).to.deep.equal(['first', 'last'])
+  })
+
   describe('in a stream that requires them', () => {
     it("can't be replayed by another native client", async () => {
       const stream = await create({ requireSignatures: true })

@@ -84,6 +84,10 @@ export class AuthorCheck {
       .map(block => ({ block, reason: reasons.get(block.height)! }))
   }
 
+  async accepts (block: StreamBlock, signal: AbortSignal): Promise<boolean> {
+    return (await this.rejectedAmong([block], { from: block.height, to: block.height + 1 }, signal)).length === 0
+  }
+
   /** @throws {RejectedRecordError} unless the block is accepted */
   async demand (block: StreamBlock, signal: AbortSignal): Promise<void> {
     const [rejected] = await this.rejectedAmong([block], { from: block.height, to: block.height + 1 }, signal)

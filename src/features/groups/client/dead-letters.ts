@@ -73,6 +73,7 @@ interface LetterCopy {
   readonly data: Uint8Array
   /** the codec of the original */
   readonly codec: StreamBlock['codec']
+  readonly sign: boolean
 }
 
 export interface DeadLettersOptions {
@@ -93,6 +94,8 @@ export interface DeadLettersOptions {
   readonly omitsContent?: boolean
   /** signs the copies with the client's key @default true if the target requires signatures */
   readonly sign?: boolean | undefined
+  /** A copy is only signed if a reader with these authors accepts its original. @default all copies are signed */
+  readonly authors?: readonly string[] | undefined
   /** returns true if the block at this height counts as deleted, although it can still be read @default never */
   readonly isHidden?: (height: Height) => boolean
   /** resolves once these copies may be written @default immediately */
@@ -248,8 +251,7 @@ export class DeadLetters {
         producerName,
         producer: pipelineProducerId(producerName),
         deadlineMs: DEADLINE_MS,
-        isSearched: true,
-        sign: this.#sign
+        isSearched: true
       }
       const refused: DeadLetter[] = []
       // The blocks are read again for each producer, because their data may have been erased meanwhile.
@@ -257,7 +259,7 @@ export class DeadLetters {
         if (row === 0) {
           await this.#options.admit?.(batch.map(({ data }) => data), signal)
         }
-        refused.push(...await this.#copyBatch(producer, batch, failures, signal))
+        refused.push(...await this.#copyBatch({ ...producer, sign: batch[0]!.sign }, batch, failures, signal))
       }
       left = refused
     }
@@ -280,23 +282,35 @@ export class DeadLetters {
 
   /**
    * Yields the copies of dead letters in batches. A letter that can't be read is left out, and the error is added to
-   * `failures`.
+   * `failures`. The copies of a batch are either all signed, or all unsigned.
    */
   async *#batchesOf (
     letters: readonly DeadLetter[],
     failures: unknown[],
     signal: AbortSignal
   ): AsyncGenerator<LetterCopy[], void, undefined> {
+    const { source, authors } = this.#options
+    const check = authors && source.authors.checkFor({ authors })
     let batch: LetterCopy[] = []
     let bytes = 0
     for await (const { letter, block } of this.#withBlocks(letters, failures, signal)) {
+      let copy: LetterCopy
       try {
         const data = await this.#dataOf(letter, block, signal)
-        batch.push({ letter, sequence: letter.height + 1, data, codec: block?.codec })
-        bytes += data.length
+        // Another member, or the coordinator, can make a dead letter of a record that this member would have skipped.
+        const sign = this.#sign && (block == null || check == null || await check.accepts(block, signal))
+        copy = { letter, sequence: letter.height + 1, data, codec: block?.codec, sign }
       } catch (err) {
         failures.push(err)
+        continue
       }
+      if (batch.length > 0 && batch[0]!.sign !== copy.sign) {
+        yield batch
+        batch = []
+        bytes = 0
+      }
+      batch.push(copy)
+      bytes += copy.data.length
       if (bytes >= BATCH_BYTES) {
         yield batch
         batch = []

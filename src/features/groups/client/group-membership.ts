@@ -204,6 +204,7 @@ export class GroupMembership implements Membership {
       target,
       // A program that only accepts signed records wants to handle their dead letters in the same way.
       sign: authors != null && canSign(context.connector.signer) ? true : undefined,
+      authors,
       streams: context.streams,
       context,
       ...deadLetterCalls(context, group)

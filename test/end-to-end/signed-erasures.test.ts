@@ -94,20 +94,33 @@ describe('a table that is read with authors, and that another key erases', () =>
   })
 
   for (const level of [2, 3]) {
-    it(`has no value once the erasure is done, after the key has lost its permission, at level ${level}`, async () => {
+    it(`only accepts the earlier tombstones of a key that has lost its permission, at level ${level}`, async () => {
       await start(level)
-      const stream = await create({ requireSignatures: true })
-      const erasing = await eraser.openStream(stream.name)
-      await erasing.eraseKey('ada')
-      await operator.access.revoke({ subject: eraser.peerId, streams: stream.name })
-      await cluster.sleep(1000)
-      const get = async (): Promise<unknown> => await stream.table().get('ada', { authors: options.authors })
-      expect(await failureOf(get())).to.include({ reason: 'author' })
-      const all = await operator.openStream(stream.name)
-      await all.erase([0], { delayMs: 0 })
-      await cluster.sleep(1000)
+      const { authors } = options
+      for (const settings of [{ requireSignatures: true }, { compact: true }]) {
+        const stream = await create(settings)
+        const table = stream.table()
+        const erasing = await eraser.openStream(stream.name)
+        await erasing.eraseKey('ada')
+        await operator.access.revoke({ subject: eraser.peerId, streams: stream.name })
+        await cluster.sleep(61_000)
 
-      expect(await get()).to.equal(undefined)
+        expect(await table.get('ada', { authors })).to.equal(undefined)
+        expect(await table.keys(options)).to.deep.equal([])
+        await table.update('ada', () => 'new', { authors, sign: true })
+        await erasing.append({ key: 'ada', headers: { 'catenary-erasure': '' } }, { sign: true })
+        expect(await failureOf(table.get('ada', { authors }))).to.include({ reason: 'author' })
+      }
     })
   }
+
+  it('has no value if a rejected tombstone is all that is left of a key', async () => {
+    await start()
+    const stream = await create({})
+    await (await writer.openStream(stream.name)).table().delete('ada')
+    await (await operator.openStream(stream.name)).erase([0], { delayMs: 0 })
+    await cluster.sleep(1000)
+
+    expect(await stream.table().get('ada', { authors: options.authors })).to.equal(undefined)
+  })
 })

@@ -8,7 +8,7 @@ import { mayCount, RepeatFinder } from './repeat-finder.js'
 import { needsRecords } from './signing.js'
 import type { RejectionReason } from '../../base/errors.js'
 import type { Run } from '../../chain/heights.js'
-import type { Height, StreamId } from '../../chain/index.js'
+import type { Height, StreamId, Timestamp } from '../../chain/index.js'
 import type { StreamBlock } from '../read/block.js'
 import type { AuthorOptions } from './author-options.js'
 import type { PastRecords, Sighting } from './repeat-finder.js'
@@ -35,8 +35,8 @@ export interface Divisible<B> extends Run {
 
 /** The partition whose records are checked. */
 export interface CheckedRecords extends PastRecords {
-  /** Returns true if a peer may erase in this partition. */
-  readonly mayErase: (peer: string, signal: AbortSignal) => Promise<boolean>
+  /** Returns the time up to which a peer could erase in this partition; -Infinity if it isn't known to have. */
+  readonly mayEraseUntil: (peer: string, signal: AbortSignal) => Promise<Timestamp>
 }
 
 type Reporting = Pick<AuthorOptions, 'onRejected'>
@@ -61,12 +61,12 @@ export class AuthorCheck {
   async rejectedAmong (blocks: readonly StreamBlock[], range: Run, signal: AbortSignal): Promise<RejectedBlock[]> {
     const reasons = new Map<Height, RejectionReason>()
     const signed: Sighting[] = []
-    const erasers = new Map<string, boolean>()
+    const erasers = new Map<string, Timestamp>()
     for (const [index, block] of blocks.entries()) {
       const verdict = this.#judge(block)
       if (typeof verdict === 'string') {
         reasons.set(block.height, verdict)
-      } else if (this.#authors.has(verdict.author) || await this.#mayErase(verdict.author, erasers, signal)) {
+      } else if (this.#authors.has(verdict.author) || await this.#mayErase(verdict.author, block, erasers, signal)) {
         signed.push(verdict)
       } else {
         reasons.set(block.height, 'author')
@@ -166,11 +166,16 @@ export class AuthorCheck {
   }
 
   /** @param known - the answers for this batch. They aren't kept longer, because permissions change */
-  async #mayErase (peer: string, known: Map<string, boolean>, signal: AbortSignal): Promise<boolean> {
-    const mayErase = known.get(peer) ?? await this.#past.mayErase(peer, signal)
-    known.set(peer, mayErase)
+  async #mayErase (
+    peer: string,
+    { timestamp }: StreamBlock,
+    known: Map<string, Timestamp>,
+    signal: AbortSignal
+  ): Promise<boolean> {
+    const until = known.get(peer) ?? await this.#past.mayEraseUntil(peer, signal)
+    known.set(peer, until)
 
-    return mayErase
+    return timestamp <= until
   }
 
   /** The tombstone of an erasure passes with any author, whose permission the caller still has to check. */

@@ -1,6 +1,7 @@
 import { ANY_HORIZON } from '../read/stream-reads.js'
 import { AuthorCheck } from './author-check.js'
 import { onlyGiven } from '../../base/undefined-options.js'
+import { mayEraseUntil } from './erasers.js'
 import type { Clock } from '../../base/clock.js'
 import type { Height, Settings, StreamId } from '../../chain/index.js'
 import type { StreamBlock } from '../read/block.js'
@@ -10,12 +11,13 @@ import type { ReadBatch } from '../read/survivor-batch.js'
 import type { Trust } from '../validators.js'
 import type { AuthorOptions } from './author-options.js'
 import type { CheckedRecords } from './author-check.js'
+import type { EraserContext } from './erasers.js'
 
 /** What the checks need of their partition. */
 export interface AuthoredPartition {
   readonly id: StreamId
   readonly settings: Settings
-  readonly context: Pick<CheckedRecords, 'mayErase'>
+  readonly context: EraserContext
   stream(options: StreamOptions): AsyncIterable<StreamBlock>
 }
 
@@ -47,12 +49,12 @@ export class PartitionAuthors {
 
   /** Returns a new check for one read. @throws {InvalidArgumentError} for a stream of bytes */
   checkFor (plan: AuthorPlan): AuthorCheck {
-    const { id, settings, context: { mayErase } } = this.#partition
+    const { id, settings, context } = this.#partition
     const reads = this.#readsWith(plan.trust)
     const past: CheckedRecords = {
       id,
       settings,
-      mayErase,
+      mayEraseUntil: async (peer, signal) => await mayEraseUntil(context, peer, signal),
       clock: this.#clock,
       heightAt: async (time, signal) => await reads.heightAt(1000 * time.getTime(), signal),
       read: (...range) => plan.key == null ? this.#readAll(reads, ...range) : this.#readKey(plan, ...range)

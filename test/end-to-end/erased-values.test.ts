@@ -50,6 +50,21 @@ describe('an erasure', () => {
     expect(await table.keys()).to.deep.equal([])
   })
 
+  it('is refused if a previous value would return together with an erasure that is still pending', async () => {
+    const stream = await operator.createStream('pending', { keyIndex: true })
+    const table = stream.table()
+    for (const key of ['tombstone first', 'value first']) {
+      await table.put(key, 'consent given')
+      const later = [await table.delete(key), await table.put(key, 'consent refused')]
+      const [first, second] = key === 'tombstone first' ? later : later.toReversed()
+      await stream.erase([first!])
+
+      expect((await failureOf(stream.erase([second!]))).message).to.contain('previous value would return')
+      await table.delete(key)
+      await stream.erase([second!])
+    }
+  })
+
   it("deletes the key of a pipeline's copy, instead of bringing its previous value back", async () => {
     const source = await operator.createStream('changes', { content: 'records' })
     const target = await operator.createStream('current', { keyIndex: true })

@@ -24,7 +24,7 @@ import { runsOf } from '../../chain/heights.js'
 import { encodeRuns } from '../../chain/run-codec.js'
 import { isMerged } from '../../protocols/admin/merged-erasure.js'
 import { RESTORE_REFERENCE } from '../../protocols/admin/restore-reference.js'
-import { allErasures, erasuresAt, erasureVotes } from '../read/erasure-pages.js'
+import { allErasures, erasuresAt, erasureVotes, rangesOfErasures } from '../read/erasure-pages.js'
 import { hashAt } from '../read/hash-at.js'
 import { blockToErase } from '../validators.js'
 import { askAnyNode } from '../ask-any-node.js'
@@ -221,8 +221,9 @@ export class PartitionErasures {
     if (descriptor?.settings.keyIndex !== true || descriptor.settings.compact != null) {
       return []
     }
+    const kept = heights.filter(height => height >= startHeightOf(descriptor))
 
-    return await uncoveredKeys(this.#blocks, heights.filter(height => height >= startHeightOf(descriptor)), signal)
+    return await uncoveredKeys(this.#blocks, kept, async () => rangesOfErasures(await this.summary(signal)), signal)
   }
 
   /** @throws {InvalidArgumentError} if the erasure of these blocks would bring an earlier value back @internal */
@@ -230,8 +231,9 @@ export class PartitionErasures {
     const [latest] = await this.uncoveredBy(heights, signal)
     if (latest != null) {
       throw new InvalidArgumentError(
-        `The record at height ${latest.height} of ${this.#blocks.settings.name} can't be erased alone, because it is its key's latest record, and the key's previous value would return. ` +
-          'Erase all records of the key with eraseKey or --record-key, or first put or delete the key again'
+        "These records can't be erased alone. With this and any pending erasures, a key would lose its latest " +
+          `record, at height ${latest.height} of ${this.#blocks.settings.name}, and its previous value would ` +
+          'return. Erase all records of the key with eraseKey or --record-key, or first put or delete the key again'
       )
     }
   }

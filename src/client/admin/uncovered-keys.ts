@@ -1,8 +1,8 @@
 /** An erased record has no key. So if it was its key's latest record, the previous record of that key takes over. */
-import { decodeRecord, keyOfRecord, toHex } from '../../chain/index.js'
-import { runsOf } from '../../chain/heights.js'
+import { isTombstone, keyOfRecord, toHex } from '../../chain/index.js'
+import { isInAscending, runsOf } from '../../chain/heights.js'
 import { ANY_HORIZON } from '../read/stream-reads.js'
-import type { Block, Height } from '../../chain/index.js'
+import type { Block, Height, HeightRange } from '../../chain/index.js'
 import type { StreamOptions } from '../read/read-options.js'
 
 /** The latest record of a key. */
@@ -15,43 +15,87 @@ interface IndexedStream {
   stream(options: StreamOptions): AsyncIterable<Pick<Block, 'height' | 'data'>>
 }
 
+interface KeyRecord {
+  readonly height: Height
+  readonly hasValue: boolean
+}
+
+interface ErasedOfKey {
+  readonly key: Uint8Array
+  readonly erased: Set<Height>
+  hasTombstone: boolean
+}
+
 /**
- * Returns the latest record of each key that would have an earlier value if the records at these heights were erased.
+ * Returns the latest record of each key that could have an earlier value if the records at these heights were erased.
  *
  * @param heights - in ascending order
+ * @param listRequested - returns the heights that other requests erase, ascending
  */
 export async function uncoveredKeys (
   stream: IndexedStream,
   heights: readonly Height[],
+  listRequested: () => Promise<readonly HeightRange[]>,
   signal: AbortSignal | undefined
 ): Promise<LatestRecord[]> {
   const options = { horizon: ANY_HORIZON, signal }
-  const keys = new Map<string, { readonly key: Uint8Array, readonly erased: Set<Height> }>()
+  const keys = new Map<string, ErasedOfKey>()
   for (const { from, to } of runsOf(heights)) {
     for await (const { data, height } of stream.stream({ ...options, from, until: to })) {
       const key = keyOfRecord(data)
       if (key != null) {
-        const found = keys.get(toHex(key)) ?? { key: Uint8Array.from(key), erased: new Set() }
+        const found = keys.get(toHex(key)) ?? { key: Uint8Array.from(key), erased: new Set(), hasTombstone: false }
         found.erased.add(height)
+        found.hasTombstone ||= isTombstone(data)
         keys.set(toHex(key), found)
       }
     }
   }
 
   const uncovered: LatestRecord[] = []
-  for (const { key, erased } of keys.values()) {
-    let latest: Height | undefined
-    let remainsValue = false
-    for await (const { data, height } of stream.stream({ ...options, key, last: erased.size + 1 })) {
-      latest = height
-      if (!erased.has(height)) {
-        remainsValue = decodeRecord(data).value != null
-      }
+  let requested: readonly HeightRange[] | undefined
+  for (const { key, erased, hasTombstone } of keys.values()) {
+    let records = await newestFirst(stream, { ...options, key, last: erased.size + 1 })
+    let others: readonly HeightRange[] = []
+    // Two requests that are harmless alone can erase a key's latest value, and the tombstone before that value.
+    if (hasTombstone || records.some(({ hasValue }) => !hasValue)) {
+      requested ??= await listRequested()
+      others = requested
+      records = await newestFirst(stream, { ...options, key })
     }
-    if (latest != null && erased.has(latest) && remainsValue) {
-      uncovered.push({ key, height: latest })
+    if (mayUncover(records, erased, others)) {
+      uncovered.push({ key, height: records[0]!.height })
     }
   }
 
   return uncovered
+}
+
+async function newestFirst (stream: IndexedStream, options: StreamOptions): Promise<KeyRecord[]> {
+  const records: KeyRecord[] = []
+  for await (const { data, height } of stream.stream(options)) {
+    records.push({ height, hasValue: !isTombstone(data) })
+  }
+
+  return records.reverse()
+}
+
+/** Returns true if a value before an erased record can become the latest, whichever of the others are erased too. */
+function mayUncover (
+  records: readonly KeyRecord[],
+  erased: ReadonlySet<Height>,
+  others: readonly HeightRange[]
+): boolean {
+  let isBeforeErased = false
+  for (const { height, hasValue } of records) {
+    if (erased.has(height)) {
+      isBeforeErased = true
+    } else if (isBeforeErased && hasValue) {
+      return true
+    } else if (!isInAscending(others, height)) {
+      return false
+    }
+  }
+
+  return false
 }

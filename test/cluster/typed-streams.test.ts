@@ -311,7 +311,9 @@ describe('the library, for a program in TypeScript', () => {
     const older = v.object({ visits: v.number(), items: v.optional(v.array(v.object({ name: v.string() }))) })
     const loose = v.looseObject({ visits: v.number() })
     const cents = v.object({ visits: v.number(), cents: v.pipe(v.number(), v.transform(amount => amount * 100)) })
+    const lenient = v.object({ visits: v.number(), plan: v.fallback(v.optional(v.literal('free')), undefined) })
     const cases: Array<[StoreOptions & { schema: Schema }, string, string]> = [
+      [{ schema: lenient }, '{"visits":1,"plan":"paid"}', 'drop the field plan,'],
       [{ schema: older }, '{"visits":1,"email":"a"}', 'drop the field email,'],
       [{ schema: older }, '{"visits":1,"items":[{"name":"a"},{"name":"b","size":2}]}', 'the field items.1.size,'],
       [{ schema: older, store: 'input' }, '{"visits":1,"email":"a"}', 'drop the field email,'],

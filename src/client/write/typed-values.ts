@@ -224,7 +224,9 @@ function fieldOnlyIn (value: unknown, others: readonly unknown[]): string | unde
     visited.add(part)
     for (const [name, field] of Object.entries(part)) {
       const kept = others.filter(other => hasField(other, name)).map(other => other[name])
-      if (kept.length === 0 && field !== undefined) {
+      // A schema that falls back to undefined drops a value too. Null has no content that could be lost that way.
+      const isLost = field === null ? kept.length === 0 : kept.every(one => one === undefined)
+      if (isLost && field !== undefined) {
         return path + name
       }
       pending.push({ path: `${path}${name}.`, part: field, others: kept })

@@ -331,6 +331,16 @@ describe('the library, for a program in TypeScript', () => {
     }
   })
 
+  it('refuses an update that adds to a list from which its schema has removed an item', async () => {
+    const schema = v.pipe(v.array(v.string()), v.filterItems(tag => tag !== 'newer'))
+    const plain = await client.createStream('tags', { keyIndex: true })
+    await plain.table().put('ada', '["known","newer"]')
+    const table = (await client.openStream('tags', { schema })).table()
+    const refusal = await failureOf(table.update('ada', latest => [...latest!.json(), 'added']))
+
+    expect(refusal.message).to.contain('drop the field 1,')
+  })
+
   it("lets an update remove a field that it has seen, and replace a value that it can't read", async () => {
     const plain = await client.createStream('removals', { keyIndex: true })
     const table = (await client.openStream('removals', { schema: v.looseObject({ visits: v.number() }) })).table()

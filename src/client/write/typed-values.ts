@@ -212,7 +212,10 @@ function isValidDate (part: unknown): boolean {
   return Object.prototype.toString.call(part) === '[object Date]' && Number.isFinite(Number(part))
 }
 
-/** Returns the path of a field that `value` has, and none of the `others` has in the same place. */
+/**
+ * Returns the path of a field that `value` has, and none of the `others` has in the same place. The first of the others
+ * must have all items of a list, because an added item can take the index of a removed one.
+ */
 function fieldOnlyIn (value: unknown, others: readonly unknown[]): string | undefined {
   const pending = [{ path: '', part: value, others }]
   // A schema's result may refer to itself.
@@ -222,6 +225,10 @@ function fieldOnlyIn (value: unknown, others: readonly unknown[]): string | unde
       continue
     }
     visited.add(part)
+    const [first] = others
+    if (Array.isArray(part) && Array.isArray(first) && first.length < part.length) {
+      return `${path}${first.length}`
+    }
     for (const [name, field] of Object.entries(part)) {
       const kept = others.filter(other => hasField(other, name)).map(other => other[name])
       // A schema that falls back to undefined drops a value too. Null has no content that could be lost that way.

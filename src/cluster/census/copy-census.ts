@@ -34,10 +34,17 @@ export interface CopyCensusOptions extends InventoryOptions {
   readonly self: string
   readonly catalog: Pick<
     CatalogActor,
-    'allStreams' | 'archivedBelow' | 'assignedTo' | 'companionOf' | 'ownNameOf' | 'predatesRestore' | 'whyGone'
+    | 'allStreams'
+    | 'archivedBelow'
+    | 'assignedTo'
+    | 'companionOf'
+    | 'isLockOrdered'
+    | 'ownNameOf'
+    | 'predatesRestore'
+    | 'whyGone'
   >
   readonly catalogStream: { catchUp(): Promise<void> }
-  readonly heads: Pick<StreamHeads, 'of'>
+  readonly heads: Pick<StreamHeads, 'of' | 'isLocked'>
   readonly members: Members
   readonly peers: Pick<ShardPeers, 'incarnationOf' | 'isUp'>
   readonly storage: { readonly incarnation: string }
@@ -109,14 +116,24 @@ export class CopyCensus {
     const page = later.slice(0, COUNTED_MAX)
     const leaving = this.#cellsOf(node)
     const isGivenUp = ({ stream, copies, nodes }: CopyCount): boolean =>
-      copies === 0 && nodes.every(({ peerId }) => !leaving.includes(peerId)) &&
-      (catalog.whyGone(stream) != null || catalog.predatesRestore(stream))
+      copies === 0 && nodes.every(({ peerId }) => !leaving.includes(peerId)) && this.#isUnrestored(stream)
     const counts = await this.countWithout(node, page)
 
     return {
       counts: counts.filter(count => !isGivenUp(count)),
       next: later.length > page.length ? page.at(-1) : undefined
     }
+  }
+
+  /**
+   * Returns true if a stream is known to be only in a backup. A restore skips removed streams. The catalog doesn't
+   * record the restore of a locked stream, so a node that is down may have such a stream.
+   */
+  #isUnrestored (stream: StreamId): boolean {
+    const { catalog, heads } = this.#options
+    const isLocked = catalog.isLockOrdered(stream) || heads.isLocked(stream)
+
+    return catalog.predatesRestore(stream) && (!isLocked || catalog.whyGone(stream) != null)
   }
 
   #cellsOf (node: string): string[] {

@@ -138,6 +138,36 @@ describe('the head of a stream, in a cluster that loses all gossip', () => {
     expect(await reading.promise).not.to.include('served')
   })
 
+  it('keeps a former shard from serving a trimmed record if only one present shard is left to ask', async () => {
+    await start([0, 1])
+    await moveFrom(1)
+    runtimeOf(1).claims.receive = () => {} // The next heartbeat may take two seconds.
+    await orders.trim({ before: 'end' })
+    cluster.killNode(0)
+
+    expect(await allReadsAt(1)).not.to.include('served')
+  })
+
+  it("isn't confirmed while its shards are no members, and a node that may know more is unheard", async () => {
+    await start([0])
+    await moveFrom(0)
+    const [second] = shardsOn(0)
+    await client.cluster.drain(peerOf(0))
+    await cluster.sleep(5_000)
+    await cluster.stopNode(0)
+    await client.cluster.drain(peerOf(second!))
+    await cluster.sleep(10_000)
+    await client.cluster.remove(peerOf(second!))
+    await orders.trim({ before: 'end' })
+    await cluster.startNode(0)
+    const { claims, heads } = runtimeOf(0)
+    claims.receive = () => {} // The catalog arrives before the first heartbeats.
+    await cluster.sleep(2_000)
+
+    expect(shardsOn(0)).to.deep.equal([second])
+    expect(await heads.confirm(orders.id)).to.equal(false)
+  })
+
   it('lets a former shard serve its segments while all present shards are down', async () => {
     await start([0])
     await moveFrom(0)
@@ -241,6 +271,61 @@ describe('the head of a stream, in a cluster that loses all gossip', () => {
     await eventually('it is purged', () => indexes().every(index => runtimeOf(index).catalog.isPurged(orders.id)))
 
     expect(indexes().map(index => runtimeOf(index).heads.isLocked(orders.id))).to.deep.equal(Array(5).fill(false))
+  })
+
+  describe('about which one node lies', () => {
+    const FAR = { number: 900, baseHeight: 9_000 }
+
+    /** Makes a node claim a head in each heartbeat, which it can't prove. */
+    async function claimFalsely (index: number): Promise<void> {
+      const claim = { stream: orders.id, ...FAR, isLocked: false, keptFrom: 800, sameSince: 0 }
+      runtimeOf(index).claims.next = () => ({ claims: [claim], isLast: true })
+      await cluster.sleep(30_000)
+    }
+
+    it('is confirmed by the honest shards', async () => {
+      await start([0, 1, 2])
+      await moveFrom(2)
+      const { peers, heads, claims, clock } = runtimeOf(2)
+      const lookup = peers.lookup.bind(peers)
+      claims.receive = () => {} // The next heartbeat may take two seconds.
+      peers.lookup = async (peer, request, signal) => {
+        const answer = await lookup(peer, request, signal)
+        await clock.delay(peer === peerOf(0) ? 0 : 50)
+        return peer === peerOf(0) ? { ...answer, tail: { ...answer.tail, ...FAR } } : answer
+      }
+      await orders.trim({ before: 'end' })
+
+      expect(await allReadsAt(2)).not.to.include('served')
+      expect(await heads.confirm(orders.id)).to.equal(true)
+    })
+
+    it("doesn't delay the reads from its master", async () => {
+      await start([0])
+      runtimeOf(4).sealHistory.list = async () => await runtimeOf(4).clock.delay(5_000).then(() => [])
+      await claimFalsely(4)
+      const beganMs = cluster.now()
+      await allReadsAt(0)
+
+      expect(cluster.now() - beganMs).to.be.below(100)
+    })
+
+    it("doesn't keep the nodes from naming the announced master", async () => {
+      await start([0], { gossipLoss: 0 })
+      await claimFalsely(4)
+
+      expect(runtimeOf(3).directory.masterOf(orders.id)?.peerId).to.equal(peerOf(0))
+    })
+
+    it('reaches the other nodes as quickly as ever', async () => {
+      await start([0])
+      await claimFalsely(4)
+      for (const segmentBytes of [2 * SEGMENT_BYTES, 4 * SEGMENT_BYTES]) {
+        await orders.alter({ segmentBytes })
+        await cluster.sleep(NEWS_MS)
+        expect(runtimeOf(3).heads.of(orders.id)!.descriptor.settings).to.include({ segmentBytes })
+      }
+    })
   })
 
   describe('whose shards make no claims, as in Catenary 0.3', () => {

@@ -48,6 +48,8 @@ interface Exchange {
   hasHeardAll: boolean
   /** the streams for which a claim of that node is kept */
   readonly claimed: Set<StreamId>
+  /** the streams for which that node has failed to prove a claim, until one of its claims turns out to be true */
+  readonly failed: Set<StreamId>
 }
 
 export class HeadClaims implements ClaimExchange {
@@ -63,7 +65,10 @@ export class HeadClaims implements ClaimExchange {
     this.#options = options
     const { events } = options
     forgetPurged(events, this.#own)
-    events.on('stream:purged', stream => this.#drop(stream, () => true))
+    events.on('stream:purged', stream => {
+      this.#drop(stream, () => true)
+      this.#exchanges.forEach(({ failed }) => failed.delete(stream))
+    })
     events.on('head:changed', stream => {
       this.#changed.add(stream)
       this.#dropProven(stream)
@@ -83,6 +88,31 @@ export class HeadClaims implements ClaimExchange {
     return claims == null ? NO_CLAIMS : new Map([...claims].filter(([, claim]) => isBeyond(claim, head)))
   }
 
+  /**
+   * Returns the claims that are a reason to doubt a head: those of its shards, and those of other nodes that haven't
+   * failed to prove one. Otherwise any node could slow down the reads and lookups of every stream.
+   */
+  credible (head: Head): HeadClaim[] {
+    const { stream, descriptor: { shards } } = head
+
+    return [...this.beyond(head)]
+      .filter(([peer]) => !this.#hasFailed(peer, stream) || shards.some(({ peerId }) => peerId === peer))
+      .map(([, claim]) => claim)
+  }
+
+  /** Returns true if a stream has a claim of a node that hasn't failed to prove one. */
+  hasUntried (stream: StreamId): boolean {
+    return [...this.#others.get(stream)?.keys() ?? []].some(peer => !this.#hasFailed(peer, stream))
+  }
+
+  /** Records that a node has had its turn to prove a claim. It has failed unless the head is that far now. */
+  tried (peer: string, claim: HeadClaim): void {
+    const head = this.#options.heads.of(claim.stream)
+    if (head != null && isBeyond(claim, head)) {
+      this.#exchanges.get(peer)?.failed.add(claim.stream)
+    }
+  }
+
   /** Returns true if this node has all claims of a connected node, as of a moment ago. */
   hasHeard (peer: string): boolean {
     return this.#exchanges.get(peer)?.hasHeardAll === true
@@ -96,7 +126,7 @@ export class HeadClaims implements ClaimExchange {
   begin (peer: string): void {
     this.end(peer)
     const unsent = new Set(this.#own.keys())
-    this.#exchanges.set(peer, { unsent, hasToldAll: false, hasHeardAll: false, claimed: new Set() })
+    this.#exchanges.set(peer, { unsent, hasToldAll: false, hasHeardAll: false, claimed: new Set(), failed: new Set() })
   }
 
   end (peer: string): void {
@@ -152,6 +182,10 @@ export class HeadClaims implements ClaimExchange {
     exchange.hasHeardAll ||= isLast
   }
 
+  #hasFailed (peer: string, stream: StreamId): boolean {
+    return this.#exchanges.get(peer)?.failed.has(stream) === true
+  }
+
   #renewOwn (): void {
     for (const stream of this.#changed) {
       const claim = this.#claimOf(stream)
@@ -182,9 +216,15 @@ export class HeadClaims implements ClaimExchange {
 
   #dropProven (stream: StreamId): void {
     const head = this.#others.has(stream) ? this.#options.heads.of(stream) : undefined
-    if (head != null) {
-      this.#drop(stream, claim => !isBeyond(claim, head))
+    if (head == null) {
+      return
     }
+    for (const [peer, claim] of this.#others.get(stream)!) {
+      if (!isBeyond(claim, head)) {
+        this.#exchanges.get(peer)!.failed.delete(stream)
+      }
+    }
+    this.#drop(stream, claim => !isBeyond(claim, head))
   }
 
   #drop (stream: StreamId, matches: (claim: HeadClaim, peer: string) => boolean): void {

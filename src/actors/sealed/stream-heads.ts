@@ -42,7 +42,11 @@ export interface StreamHeadsOptions {
   /** peer id of this node */
   readonly self: string
   readonly segments: Pick<SegmentList, 'has' | 'of' | 'newest' | 'learn'>
-  readonly claims: { beyond(head: Head): ReadonlyMap<string, HeadClaim>, hasHeard(peer: string): boolean }
+  readonly claims: {
+    credible(head: Head): readonly HeadClaim[],
+    hasHeard(peer: string): boolean,
+    isSilent(peer: string): boolean
+  }
   readonly sealHistory: { readonly walk: SealWalk }
   readonly certificateVerifier: CertificateVerifier
   readonly shards: { takesPart(stream: StreamId): boolean }
@@ -101,12 +105,12 @@ export class StreamHeads {
   }
 
   /**
-   * Returns true if a segment is no longer open, according to the head or to any node's claim. That is enough to doubt
+   * Returns true if a segment is no longer open, according to the head or to a credible claim. That is enough to doubt
    * a hint about the segment's master.
    */
   mayHaveEnded (stream: StreamId, { baseHeight }: Pick<HeadPosition, 'baseHeight'>): boolean {
     const head = this.of(stream)
-    const positions = head == null ? [] : [positionOf(head), ...this.#options.claims.beyond(head).values()]
+    const positions = head == null ? [] : [positionOf(head), ...this.#options.claims.credible(head)]
 
     return positions.some(position => position.baseHeight > baseHeight || position.isLocked)
   }
@@ -186,7 +190,7 @@ export class StreamHeads {
 
   /**
    * Resolves with true once this node knows of every trim that was complete before the call. It resolves with false
-   * after a second if most of the stream's shards don't answer. It never rejects.
+   * if most of the stream's shards are disconnected, or don't answer within a second. It never rejects.
    */
   async confirm (stream: StreamId): Promise<boolean> {
     const { clock, log } = this.#options
@@ -209,18 +213,22 @@ export class StreamHeads {
   /**
    * Follows a stream until most shards of its head know no later segment, and returns their answers.
    *
-   * @throws {StreamUnavailableError} if too few of them answer, or if nothing proves an answer
+   * @throws {StreamUnavailableError} if too few of them give an answer that seals prove
    */
   async ask (stream: StreamId, signal: AbortSignal): Promise<readonly LookupAnswer[]> {
     const { sealHistory: { walk }, claims } = this.#options
     for (let head = this.of(stream); head != null && !head.isLocked; head = this.of(stream)) {
       const answers = await this.#askShards(head, signal)
       // A stream may have left its former shards behind, and then only other nodes' claims lead on.
-      const positions = answers.length > 0 ? answers.map(positionIn) : [...claims.beyond(head).values()]
+      const positions = answers == null || answers.length === 0 ? claims.credible(head) : []
       for (const position of positions) {
         await this.prove(stream, { ...position, isLocked: false }, walk, signal)
       }
-      if (areOnSameNodes(head.descriptor.shards, this.of(stream)?.descriptor.shards ?? [])) {
+      const { shards } = head.descriptor
+      if (areOnSameNodes(shards, this.of(stream)?.descriptor.shards ?? [])) {
+        if (answers == null) {
+          throw new StreamUnavailableError(stream, shards.map(({ peerId }) => peerId))
+        }
         return answers
       }
     }
@@ -236,42 +244,60 @@ export class StreamHeads {
     }
     const head = this.of(stream)!
     const keptFrom = head.descriptor.firstKept?.number ?? 0
+    // After a pause that has ended its connections, a shard still believes in its former master for a while.
+    const heard = head.descriptor.shards.filter(({ peerId }) => this.#isHeard(peerId))
 
-    return shards.takesPart(stream) && [...claims.beyond(head).values()].every(claim => claim.keptFrom <= keptFrom)
+    return shards.takesPart(stream) && heard.length >= majority(head.descriptor.shards.length) &&
+      claims.credible(head).every(claim => claim.keptFrom <= keptFrom)
+  }
+
+  /** Returns true if this node has all claims that a node makes. */
+  #isHeard (peer: string): boolean {
+    const { self, claims } = this.#options
+
+    return peer === self || claims.hasHeard(peer) || claims.isSilent(peer)
   }
 
   /**
-   * Resolves when a majority of the shards that are still members have answered. A shard without the stream counts, but
-   * adds no answer.
+   * Resolves when a majority of the shards that are still members have answered, or with undefined if too few do. Each
+   * answer is proven on its own, and only counts then, so a false or missing answer doesn't devalue the others. A shard
+   * without the stream counts, but adds no answer.
    */
-  async #askShards ({ stream, descriptor }: Head, signal: AbortSignal): Promise<LookupAnswer[]> {
-    const { self, peers } = this.#options
+  async #askShards ({ stream, descriptor }: Head, signal: AbortSignal): Promise<LookupAnswer[] | undefined> {
+    const { self, peers, sealHistory: { walk } } = this.#options
     const members = peers.cells().map(({ peerId }) => peerId)
     const shards = descriptor.shards.map(({ peerId }) => peerId).filter(peer => members.includes(peer))
+    if (shards.length === 0) {
+      // The stream may have moved to any node.
+      return members.every(peer => this.#isHeard(peer)) ? [] : undefined
+    }
     const asked = shards.filter(peer => peer !== self && peers.isUp(peer))
     const answers: LookupAnswer[] = []
     const enough = Promise.withResolvers<void>()
-    let missing = shards.length === 0 ? 0 : majority(shards.length) - Number(shards.includes(self))
+    let missing = majority(shards.length) - Number(shards.includes(self))
     if (missing === 0) {
       return answers
     }
 
     const requests = asked.map(async peer => {
-      try {
-        answers.push(await peers.lookup(peer, { key: { stream }, limit: 1 }, signal))
-      } catch (err) {
+      const answer = await peers.lookup(peer, { key: { stream }, limit: 1 }, signal).catch((err: unknown) => {
         if (!(err instanceof StreamNotFoundError || err instanceof StreamUnavailableError)) {
           throw err
         }
+        return undefined
+      })
+      if (answer != null) {
+        await this.prove(stream, { ...positionIn(answer), isLocked: false }, walk, signal)
+        answers.push(answer)
       }
       if (--missing === 0) {
         enough.resolve()
       }
     })
-    void Promise.allSettled(requests).then(() => enough.reject(new StreamUnavailableError(stream, asked)))
+    void Promise.allSettled(requests).then(() => enough.resolve())
     await enough.promise
 
-    return [...answers]
+    return missing > 0 ? undefined : [...answers]
   }
 
   #changed (stream: StreamId): void {

@@ -138,6 +138,35 @@ describe('the head of a stream, in a cluster that loses all gossip', () => {
     expect(await reading.promise).not.to.include('served')
   })
 
+  // The order of two nodes' ids decides which of them dials, and so how soon they are connected again.
+  for (const index of [1, 2, 3, 4]) {
+    const nodes = [index, (index + 1) % 5, (index + 2) % 5]
+
+    it(`keeps former shard ${index + 1} from serving a record that was trimmed while it was down`, async () => {
+      await start(nodes)
+      await moveFrom(index)
+      cluster.killNode(index)
+      await cluster.sleep(10_000)
+      await orders.trim({ before: 'end' })
+      await cluster.sleep(30_000)
+      await cluster.startNode(index)
+
+      expect(await allReadsAt(index)).not.to.include('served')
+    })
+
+    it(`keeps shard ${index + 1} from serving a trimmed record after a pause that has disconnected it`, async () => {
+      await start(nodes)
+      const { process } = cluster.world.machines[index]!.life!
+      process.stop()
+      await cluster.sleep(10_000)
+      await orders.trim({ before: 'end' })
+      await cluster.sleep(30_000)
+      process.goOn()
+
+      expect(await allReadsAt(index)).not.to.include('served')
+    })
+  }
+
   it('keeps a former shard from serving a trimmed record if only one present shard is left to ask', async () => {
     await start([0, 1])
     await moveFrom(1)

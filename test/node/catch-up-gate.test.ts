@@ -28,6 +28,7 @@ describe('the gate before data that may have been erased', () => {
     const nowMicros = clock.nowMicros.bind(clock)
     const machineClock = Object.assign(clock, { nowMicros: () => nowMicros() + 1000 * wallAheadMs })
     gate = new CatchUpGate({
+      cluster: 'cluster',
       catalogStream,
       heads: { confirm: async () => true },
       pressure: { onSample },

@@ -63,6 +63,14 @@ describe('the head of a stream, in a cluster that loses all gossip', () => {
     await cluster.sleep(5_000)
   }
 
+  async function loseAndRecover (): Promise<void> {
+    const [dead] = shardsOn(0)
+    cluster.killNode(dead!)
+    await client.cluster.remove(peerOf(dead!), { force: true, acceptLoss: true })
+    await client.recoverStream('orders', { acceptLoss: true })
+    await cluster.sleep(3_000)
+  }
+
   async function fillSegments (count: number): Promise<void> {
     for (let index = 0; index < 8 * count; index++) {
       await orders.append({ value: 'x'.repeat(7_500) })
@@ -195,6 +203,30 @@ describe('the head of a stream, in a cluster that loses all gossip', () => {
 
     expect(shardsOn(0)).to.deep.equal([second])
     expect(await heads.confirm(orders.id)).to.equal(false)
+  })
+
+  it('ignores a lock that a recovery has replaced', async () => {
+    await start([0])
+    await moveFrom(0)
+    await orders.parts.first.lock() // Without an order in the catalog, no node locks it again.
+    await cluster.sleep(3_000)
+    const { heads } = runtimeOf(0)
+    const locked = heads.of(orders.id)!
+    await loseAndRecover()
+
+    heads.lock(locked) // A proof that was under way ends like this, and so does one from a malicious node.
+    expect(heads.isLocked(orders.id)).to.equal(false)
+  })
+
+  it('lets the list drop a lost history after the head has passed the recovery', async () => {
+    await start([0])
+    await moveFrom(0)
+    await loseAndRecover()
+    const { heads, segments, catalog } = runtimeOf(0)
+    const { number, resumeAt } = catalog.lastRecoveryOf(orders.id)!.recovery
+
+    await segments.forgetLost(orders.id, number, resumeAt)
+    expect(heads.of(orders.id)!.descriptor.baseHeight).to.equal(resumeAt)
   })
 
   it('lets a former shard serve its segments while all present shards are down', async () => {

@@ -146,7 +146,7 @@ export class StreamHeads {
   /** Records that a segment's certified seal has no successor. */
   lock (last: KnownSegment): void {
     const { stream } = last
-    if (!this.#locks.has(stream) && !this.#isGone(last)) {
+    if (!this.#locks.has(stream) && !this.#options.catalog.isPurged(stream) && !this.#precedesRecovery(last)) {
       this.#locks.set(stream, last)
       this.#changed(stream)
     }
@@ -336,6 +336,11 @@ export class StreamHeads {
     return catalog.isPurged(stream) || (recovery != null && number > recovery.number && baseHeight < recovery.resumeAt)
   }
 
+  /** Returns true if a segment can't be its stream's last, because a recovery's own seal always has a successor. */
+  #precedesRecovery ({ stream, descriptor }: KnownSegment): boolean {
+    return descriptor.baseHeight < (this.#options.catalog.lastRecoveryOf(stream)?.recovery.resumeAt ?? 0)
+  }
+
   /** Forgets the history that a recovery has cut off. The `RecoveryFollower` does the same for the segment list. */
   #forgetLost (stream: StreamId): void {
     const unlisted = this.#unlisted.get(stream)
@@ -343,8 +348,7 @@ export class StreamHeads {
     if (unlisted != null && this.#isGone(unlisted)) {
       this.#unlisted.delete(stream)
     }
-    // A recovery's own seal always has a successor.
-    if (lock != null && lock.descriptor.baseHeight < this.#options.catalog.lastRecoveryOf(stream)!.recovery.resumeAt) {
+    if (lock != null && this.#precedesRecovery(lock)) {
       this.#locks.delete(stream)
     }
   }

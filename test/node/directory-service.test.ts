@@ -48,7 +48,11 @@ describe('a node that gets a lookup for a stream without a shard on it', () => {
       cluster: hashToId(new Uint8Array(32)),
       access: { check: async () => {} },
       shards: { owner: () => undefined } as unknown as ShardManager,
-      heads: { isLocked: () => false, isAtGenesis: () => isAtGenesis },
+      heads: {
+        of: stream => ({ stream, segment: stream, descriptor: firstDescriptor, isLocked: false }),
+        isLocked: () => false,
+        isAtGenesis: () => isAtGenesis
+      },
       storage: { storedBytes: () => undefined },
       segments: { has: () => false, get: () => undefined } as unknown as SegmentList,
       sealHistory: { list: async () => [], between: async () => [], archived: async () => undefined },

@@ -50,7 +50,7 @@ export interface NodeDirectoryServiceOptions {
   readonly cluster: StreamId
   readonly access: Pick<Access, 'check'>
   readonly shards: Pick<ShardManager, 'findTrimmed' | 'owner' | 'readable'>
-  readonly heads: Pick<StreamHeads, 'isLocked' | 'isAtGenesis'>
+  readonly heads: Pick<StreamHeads, 'of' | 'isLocked' | 'isAtGenesis'>
   readonly segments: SegmentList
   readonly storage: Pick<Storage, 'storedBytes'>
   readonly sealHistory: Pick<SealHistory, 'list' | 'between' | 'archived'>
@@ -183,20 +183,24 @@ export class NodeDirectoryService implements DirectoryService {
     })
   }
 
-  /** Describes a partition that was just created from its genesis, because its shards may not be open yet. */
+  /** Describes a partition that was just created from its head, if its shards may not be open yet, or are all down. */
   #newPartition (stream: StreamId): LookupAnswer | undefined {
     const { catalog, heads, addressesOf, clock, self } = this.#options
     const named = catalog.byStream(stream)
     if (named?.genesis.descriptor.settings.partitions == null || catalog.predatesRestore(stream)) {
       return undefined
     }
-    // The master is a guess, which only holds until the first election.
-    if (clock.nowMicros() - named.genesis.createdAt > NEW_MICROS || !heads.isAtGenesis(stream)) {
+    if (clock.nowMicros() - named.genesis.createdAt > NEW_MICROS) {
       return undefined
     }
-    const { name, genesisBytes, genesis: { descriptorBytes, descriptor } } = named
+    const { name, genesisBytes, genesis: { descriptorBytes } } = named
+    const { segment, descriptor, isLocked } = heads.of(stream)!
     const { number, baseHeight, baseTimestamp, shards, master, firstEpoch: epoch } = descriptor
-    const tail = { segment: stream, number, baseHeight, baseTimestamp, shards, sealed: false }
+    const isDown = shards.every(({ peerId }) => peerId !== self && !this.#options.peers.isUp(peerId))
+    if (isLocked || !(isDown || heads.isAtGenesis(stream))) {
+      return undefined
+    }
+    const tail = { segment, number, baseHeight, baseTimestamp, shards, sealed: false }
     const peers = shards.map(({ peerId }) => ({ peerId, addresses: addressesOf(peerId) }))
 
     return {
@@ -208,7 +212,8 @@ export class NodeDirectoryService implements DirectoryService {
       // Only a shard would know if the settings have changed since. Without a descriptor, the client asks a shard.
       descriptorBytes: shards.some(({ peerId }) => peerId === self) ? descriptorBytes : undefined,
       lists: catalog.listsOf(stream),
-      master: peers[master],
+      // The master is a guess, which only holds until the first election.
+      master: isDown ? undefined : peers[master],
       epoch,
       locked: false,
       peers

@@ -115,7 +115,7 @@ const GROUP: StreamKind = {
   isArchived: false,
   backup: 'withParent',
   allows: ['removal', 'replication', 'tuning'],
-  advice: 'It has the state of a consumer group. Use catenary group to pause, reset or delete the group'
+  advice: 'It has the state of a consumer group. Pause, reset or delete the group instead: see catenary group --help'
 }
 /** A stream with the state of many of Kafka's consumer groups, which has no parent. */
 const KAFKA_GROUPS: StreamKind = {

@@ -539,20 +539,21 @@ describe('keys', () => {
         .with.deep.property('differences', ['partitions is 2, not 4', 'compact is false, not true'])
     })
 
-    it('returns the value before an erased one, and compares with that', async () => {
+    it("refuses to erase a key's latest value alone, and ignores an erased earlier one", async () => {
       const stream = await create()
       const table = stream.table()
       const first = await table.put('a', 'first')
       const second = await table.put('a', 'second')
-      await stream.erase([second], { delayMs: 0 })
+      expect(await failureOf(stream.erase([second], { delayMs: 0 }))).to.include({ name: 'InvalidArgumentError' })
+      await stream.erase([first], { delayMs: 0 })
       await Promise.all(
         cluster.file.nodes.map(async ({ peerId }) =>
           await eventually('it is due', async () => (await findAt(peerId, stream, 'a', 2)).records.length === 1)
         )
       )
 
-      expect((await table.get('a'))?.token).to.equal(first.token)
-      await table.put('a', 'third', { ifHeight: first.height })
+      expect((await table.get('a'))?.token).to.equal(second.token)
+      await table.put('a', 'third', { ifHeight: second.height })
     })
 
     it('needs the permission to read, also for a conditional write, and counts against its quota', async () => {

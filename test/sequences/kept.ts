@@ -27,6 +27,19 @@ export const KEPT: Readonly<Record<string, Sequence>> = {
     partitions: [1],
     operations: [{ op: 'trim', share: 1 }, { op: 'append', key: 0, count: 4 }, { op: 'archive' }]
   },
+  'list a move to more replicas at a node that has not heard of the new segment yet': {
+    seed: 645726,
+    nodes: 3,
+    cells: 2,
+    copies: 1,
+    level: 1,
+    partitions: [2, 1],
+    operations: [
+      { op: 'compact', stream: 1, busy: true },
+      { op: 'group', stream: 1 },
+      { op: 'reassign', stream: 0, partition: 1, nodes: [4, 2], then: 'go on' }
+    ]
+  },
   'list the move of a single copy until the new node has the earlier segments': {
     seed: 411_790,
     nodes: 3,

@@ -63,8 +63,8 @@ export interface GatewayRuntime {
     | 'kafkaGroupConfigs'
     | 'lastRecoveryOf'
     | 'lastDue'
-    | 'archive' |
-    'archivedBelow'
+    | 'archive'
+    | 'archivedBelow'
   >
   readonly catalogStream: {
     /** Reads the catalog up to the entries that were committed before the call. */
@@ -83,7 +83,7 @@ export interface GatewayRuntime {
   readonly vault: PasswordVault
   readonly storage: Pick<Storage, 'capacityBytes' | 'roomBytes'>
   readonly shards: Pick<ShardManager, 'tail' | 'hasLockedEnd' | 'bytesOf'>
-  readonly heads: Pick<StreamHeads, 'of' | 'isLocked' | 'isAtGenesis'>
+  readonly heads: Pick<StreamHeads, 'ask' | 'of' | 'isLocked' | 'isAtGenesis'>
   readonly segments: Pick<SegmentList, 'page' | 'firstKept' | 'newest' | 'descriptorOf' | 'of'>
   readonly sealHistory: Pick<SealHistory, 'find'>
   readonly evictedProducers: Pick<EvictedProducers, 'recall'>

@@ -54,8 +54,8 @@ type Runtime = Pick<
   | 'catalogStream'
   | 'census'
   | 'clock'
-  | 'heads' |
-  'shards'
+  | 'heads'
+  | 'shards'
   | 'directory'
   | 'findMaster'
   | 'hub'

@@ -1,10 +1,12 @@
 /**
  * Caches how many copies each partition has, so that many Metadata requests cause only a few requests between nodes.
  */
+import { CONFIRM_TIMEOUT_MS } from '../../../actors/sealed/stream-heads.js'
 import { withDeadline } from '../../../base/deadline.js'
 import { DeadlineError } from '../../../base/errors.js'
+import { inParallel } from '../../../base/in-parallel.js'
 import { lruCache } from '../../../base/lru-cache.js'
-import { areOnSameNodes } from '../../../placement/holders.js'
+import { areOnSameNodes, isPlacedOn } from '../../../placement/holders.js'
 import type { StreamId } from '../../../chain/index.js'
 import type { CopyCount } from '../../../protocols/redundancy/redundancy.pb.js'
 import type { GatewayRuntime } from '../runtime.js'
@@ -22,6 +24,8 @@ const FIRST_WAIT_MS = 1_000
  * uses the old count. The wait is short, so that a frozen node doesn't keep clients from finding the next leader.
  */
 const RECOUNT_WAIT_MS = 100
+/** how many heads are brought up to date concurrently */
+const CONCURRENCY = 8
 
 interface Counted {
   readonly count: CopyCount
@@ -68,12 +72,37 @@ export class RecentCounts {
   async recount (streams: readonly StreamId[]): Promise<void> {
     const { census, clock } = this.#runtime
     const askedMs = clock.nowMs()
-    for (const count of await census.count(streams)) {
+    const counts = await census.count(streams)
+    await this.#updateHeads(counts.filter(count => this.#isAheadOfHead(count)))
+    for (const count of counts) {
       // A count that was delayed by a silent node must not replace a count that began later.
       if (askedMs >= (this.#counted.get(count.stream)?.askedMs ?? -Infinity)) {
         this.#counted.set(count.stream, { count, askedMs })
       }
     }
+  }
+
+  /** Returns true if a count has found a change of the replicas that no heartbeat has reported to this node yet. */
+  #isAheadOfHead ({ stream, newest }: CopyCount): boolean {
+    const head = this.#runtime.heads.of(stream)?.descriptor
+    if (head == null || newest.baseHeight <= head.baseHeight) {
+      return false
+    }
+
+    return newest.replication !== head.settings.replication ||
+      !isPlacedOn(head.shards, newest.shards.map(({ peerId }) => peerId))
+  }
+
+  /** The replicas are described by a head and a count together, so the head must not be the older one. */
+  async #updateHeads (counts: readonly CopyCount[]): Promise<void> {
+    if (counts.length === 0) {
+      return
+    }
+    const { heads, clock } = this.#runtime
+    const signal = clock.timeout(CONFIRM_TIMEOUT_MS)
+    await inParallel(counts, CONCURRENCY, async ({ stream }) => {
+      await heads.ask(stream, signal).catch(() => {/* The next count tries again. */})
+    })
   }
 
   #begin (streams: readonly StreamId[]): void {

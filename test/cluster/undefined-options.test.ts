@@ -30,7 +30,7 @@ const HARMLESS: Record<string, string> = {
     poll.limit longPoll.limit fetchBatch.limit limitBytes info.last kafkaClientCa kafkaOauth consoleHosts
     dropDeadLetters`,
   'undefined is the usual way to leave a switch off':
-    'crlf follow fresh inspect mixPartitions once proof provisional repeated repeatKeys sign kafkaRequireTls',
+    'crlf follow fresh inspect mixPartitions once proof provisional repeated repeatKeys sign',
   'an omitted setting keeps its value, or gets its default':
     `alter.admins alter.readers alter.writers archive archiveAfterMs autoCreateTopics blockBytesMax compact compression
     consumerByteRate content deadLetters durability erasable frameBytesMax idWindowMs iterations keepLocalMs keyIndex
@@ -43,7 +43,7 @@ const HARMLESS: Record<string, string> = {
     timeoutMs trimDelayMs waitMs zone finish`,
   'it describes the caller or the node':
     `announce connect.peers console consoleDashboard createdAt env etcd firstPeers http kafka kafkaCertificate
-    kafkaClientName kafkaMechanisms kafkaSecret keyFile listen privateKey roomBytes sources createNode.name
+    kafkaClientName kafkaSecret keyFile listen privateKey roomBytes sources createNode.name
     foundCluster.name joinCluster.name startTogether.name startTestCluster.nodes`,
   'it adds to what is written or proven': 'headers reason receipt reference skip source timestamp traceHeaders'
 }

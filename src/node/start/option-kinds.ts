@@ -108,6 +108,15 @@ export function repeated<T> (
   return { validator: listOf(each, about.max), flag: { ...about, kind: 'repeated', each } }
 }
 
+/**
+ * Returns the same option, which a program may leave out, but must not set to undefined.
+ *
+ * @param effect - completes "Leave the option out to ..."
+ */
+export function notUndefined<T, Absent> (effect: string, option: NodeOption<T, Absent>): NodeOption<T, Absent> {
+  return { ...option, validator: option.validator.notUndefined(effect) }
+}
+
 /** An object with options of its own. On the command line, it is left out unless one of them is given. */
 export function section<O> (parts: EntriesFor<O> & NodeOptionTable): NodeOption<O, undefined> {
   return { validator: group<O>(validatorsOf(parts) as never), parts }

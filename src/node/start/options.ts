@@ -11,7 +11,7 @@ import { callback, custom, objectWith, oneOf, text } from '../../base/options.js
 import { isNodeName, isPeerId, NODE_NAME_WORDS, NODE_ZONE_BYTES_MAX, PEERS_MAX } from '../../chain/index.js'
 import { ADDRESSES_MAX } from '../../cluster/state/members.js'
 import { HTTP_ADDRESS_LENGTH_MAX } from '../../observe/http-address.js'
-import { choice, duration, repeated, section, single, size, toggle } from './option-kinds.js'
+import { choice, duration, notUndefined, repeated, section, single, size, toggle } from './option-kinds.js'
 import { address, announced, httpAddress, kafkaListener, nodeName, path, webAddress } from './validators.js'
 import { LISTENERS_MAX } from '../../chain/pb/options.pb.js'
 import type { LogLevel } from '../../observe/levels.js'
@@ -106,9 +106,9 @@ export interface NodeOptions {
   /** the part of such a certificate that is the user's name: its subject, or only its CN @default 'subject' */
   readonly kafkaClientName?: 'subject' | 'cn' | undefined
   /** the SASL mechanisms that Kafka clients may log in with @default all that the other options make possible */
-  readonly kafkaMechanisms?: readonly KafkaMechanism[] | undefined
+  readonly kafkaMechanisms?: readonly KafkaMechanism[]
   /** whether connections of Kafka clients without TLS are refused, also on loopback @default false */
-  readonly kafkaRequireTls?: boolean | undefined
+  readonly kafkaRequireTls?: boolean
   /** the issuer whose tokens log Kafka clients in with OAUTHBEARER @default none */
   readonly kafkaOauth?: OauthOptions | undefined
   /**
@@ -345,18 +345,24 @@ export const NODE_OPTIONS = {
     flag: 'kafka-client-name',
     help: "the part of a client's certificate that is its user name"
   }),
-  kafkaMechanisms: repeated(oneOf('PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512', 'OAUTHBEARER'), {
-    flag: 'kafka-mechanism',
-    value: 'name',
-    help: 'a mechanism that Kafka clients may log in with: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER',
-    otherwise: 'all that the other options make possible',
-    requires: ['kafka']
-  }),
-  kafkaRequireTls: toggle({
-    flag: 'kafka-require-tls',
-    help: 'refuse connections of Kafka clients without TLS, also on loopback',
-    default: false
-  }),
+  kafkaMechanisms: notUndefined(
+    'allow all mechanisms',
+    repeated(oneOf('PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512', 'OAUTHBEARER'), {
+      flag: 'kafka-mechanism',
+      value: 'name',
+      help: 'a mechanism that Kafka clients may log in with: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER',
+      otherwise: 'all that the other options make possible',
+      requires: ['kafka']
+    })
+  ),
+  kafkaRequireTls: notUndefined(
+    'accept Kafka clients without TLS',
+    toggle({
+      flag: 'kafka-require-tls',
+      help: 'refuse connections of Kafka clients without TLS, also on loopback',
+      default: false
+    })
+  ),
   kafkaOauth: section<OauthOptions>({
     issuer: single(text(SOURCE_LENGTH_MAX).needed, {
       flag: 'kafka-oauth-issuer',

@@ -130,7 +130,7 @@ export class SurplusCopyCollector extends Job {
   }
 
   async #drop (page: readonly ListedSegment[]): Promise<void> {
-    const { sealedSegments, clock, log } = this.#options
+    const { sealedSegments, segments, clock, log } = this.#options
     const due = page.map(listed => this.#dueOf(listed))
     const statements = await Statements.collect(due, this.#options, this.signal)
 
@@ -146,6 +146,9 @@ export class SurplusCopyCollector extends Job {
       if (this.#isStated(segment, statements, there)) {
         // in the same turn as the check
         invariant(this.#cannotReopen(listed), () => `segment ${segment} could be opened again after its deletion`)
+        const stated = statements.countOthers(segment)
+        const wanted = Math.max(1, segments.replicationOf(listed))
+        invariant(stated >= wanted, () => `segment ${segment} would be deleted with ${stated} of ${wanted} statements`)
         sealedSegments.drop(segment)
         log('deleting surplus copy of segment %d of %s: the nodes that must store it have it', number, stream)
         await this.#remove(segment)

@@ -16,7 +16,7 @@ const ATTEST_TIMEOUT_MS = 30_000
 
 export type StatementsOptions = AttestOptions & {
   readonly storage: { readonly incarnation: string },
-  readonly peers: Pick<ShardPeers, 'attest' | 'incarnationOf' | 'isUp'>,
+  readonly peers: Pick<ShardPeers, 'attest' | 'cells' | 'incarnationOf' | 'isUp'>,
   readonly log: Logger
 }
 
@@ -72,6 +72,13 @@ export class Statements {
       return basis != null && basis.incarnation === incarnation && basis.asOf >= peers.membersAsOf() &&
         (basis.catalogEnd ?? 0) >= catalogEndMin
     })
+  }
+
+  /** Counts the other members that have stated that they have a segment, whether or not they have to store it. */
+  countOthers (segment: SegmentId): number {
+    const { self, peers } = this.#options
+
+    return peers.cells().filter(({ peerId }) => peerId !== self && this.#stated.has(`${peerId} ${segment}`)).length
   }
 
   /** A holder verifies only some segments for each request, so it is asked for as long as it makes progress. */

@@ -40,6 +40,11 @@ export const KEPT: Readonly<Record<string, Sequence>> = {
       { op: 'reassign', stream: 0, partition: 1, nodes: [4, 2], then: 'go on' }
     ]
   },
+  "give readers with authors an erasure's tombstone": {
+    nodes: 1,
+    partitions: [1],
+    operations: [{ op: 'delete', key: 5 }, { op: 'sign', key: 4, count: 17 }, { op: 'eraseKey', key: 3 }]
+  },
   'list the move of a single copy until the new node has the earlier segments': {
     seed: 411_790,
     nodes: 3,

@@ -406,7 +406,7 @@ export class World {
     const tokens = model.live.filter(seen => seen.key === key).map(({ token }) => token)
     await stream.eraseKey(key, { delayMs: 0 })
     if (tokens.length > 0 && model.shape.isIndexed && !model.shape.isLocked) {
-      model.records.push({ key, value: '' })
+      model.records.push({ key, value: '', author: this.#site.operator.peerId })
     }
     await this.#untilErased(stream, tokens.flatMap(token => model.erase(token)))
   }

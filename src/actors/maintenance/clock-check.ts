@@ -87,6 +87,12 @@ export class ClockCheck {
     return this.#last.untilMs === -1
   }
 
+  /** true after a jump of this node's clock, such as after a suspend, until most nodes have confirmed or denied it */
+  get hasJumped (): boolean {
+    return this.#agreedAheadMs != null && !this.isWrong &&
+      Math.abs(this.#aheadMs - this.#agreedAheadMs) > this.#apartMaxMs
+  }
+
   /**
    * Compares the clocks if most nodes have never agreed on the time. Returns undefined if they have, unless an earlier
    * caller still waits: a producer's frames must not overtake each other.

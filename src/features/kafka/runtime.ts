@@ -149,6 +149,7 @@ export interface GatewayRuntime {
   readonly events: Pick<Events<Record<'catalog:changed' | 'caches:drop', unknown>>, 'on'>
   readonly verify: VerifySignature
   readonly clock: Clock
+  readonly clockCheck: { readonly hasJumped: boolean }
   readonly meter: Meter
   readonly logger: (name: string) => Logger
 }

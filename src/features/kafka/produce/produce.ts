@@ -93,7 +93,7 @@ type Runtime =
     GatewayRuntime,
     'catalog' | 'catalogStream' | 'access' | 'admission' | 'heads' | 'shards' | 'segments' | 'clock'
   > &
-  Pick<GatewayRuntime, 'evictedProducers' | 'refusals'> &
+  Pick<GatewayRuntime, 'clockCheck' | 'evictedProducers' | 'refusals'> &
   {
     readonly services: Pick<GatewayRuntime['services'], 'append'>
   }
@@ -486,6 +486,9 @@ export class Produce {
       hasIds = checkKeysAndIds(batch, frames, settings)
     } catch (err) {
       this.#options.budget.charge(request.session, batchBytes) // because no quota counts a rejected batch
+      if (err instanceof KafkaError && err.code === KAFKA.invalidTimestamp && this.#runtime.clockCheck.hasJumped) {
+        throw new BusyError("This node's clock has jumped, and is being compared with the others")
+      }
       throw err
     }
     if (batch.isTransactional) {

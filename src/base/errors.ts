@@ -391,13 +391,40 @@ export class KeyConflictError extends CatenaryError {
     name: 'KeyConflictError',
     wireCode: 110,
     category: 'conflict',
-    fields: { expected: 'number?', height: 'number?', index: 'number?' }
+    fields: { expected: 'number?', height: 'number?', index: 'number?', failed: 'text?' }
   }
-  /** @param expected - undefined if the key was expected to be absent */
-  constructor (readonly expected: number | undefined, readonly height: number | undefined, readonly index?: number) {
+  /**
+   * @param expected - undefined if the key was expected to be absent
+   * @param failed - only in a master's answer to a frame: a message `FailedConditions` of `append.proto`, in base64
+   */
+  constructor (
+    readonly expected: number | undefined,
+    readonly height: number | undefined,
+    readonly index?: number,
+    readonly failed?: string
+  ) {
     const key = index == null ? 'the key' : `the key of record ${index}`
     const words = (at: number | undefined): string => at == null ? 'absent' : `at height ${at}`
     super(`Expected ${key} to be ${words(expected)}, but it is ${words(height)}. Read it again, and retry`)
+  }
+}
+
+/**
+ * The condition `ifNone` has failed, and nothing was written. `height` is that of a matching record at or above `from`.
+ * It is undefined if a recovery or a restore has removed records that the read before the append may have seen.
+ */
+export class SelectorConflictError extends CatenaryError {
+  static override readonly declares: Declaration = {
+    name: 'SelectorConflictError',
+    wireCode: 111,
+    category: 'conflict',
+    fields: { from: 'number', height: 'number?' }
+  }
+  constructor (readonly from: number, readonly height: number | undefined) {
+    const reason = height == null
+      ? 'a recovery or a restore has removed records below that height'
+      : `the record at height ${height} matches`
+    super(`Expected no matching record from height ${from} on, but ${reason}. Read the records again, and retry`)
   }
 }
 

@@ -58,14 +58,28 @@ export function encodeRecord ({ key, headers, value, time }: StreamRecord): Uint
     if (!header.name.isWellFormed()) {
       throw new MalformedRecordError(`the name of header ${index} is not UTF-8`, 0)
     }
-    const name = fromText(header.name)
-    parts.push(varint(name.length), name, ...lengthAndBytes(header.value))
+    parts.push(...partsOfHeader(header))
   }
   if (value != null) {
     parts.push(value)
   }
 
   return concat(parts)
+}
+
+/**
+ * Returns the bytes that a header has in a record.
+ *
+ * @internal
+ */
+export function encodeHeader (header: RecordHeader): Uint8Array {
+  return concat(partsOfHeader(header))
+}
+
+function partsOfHeader (header: RecordHeader): Uint8Array[] {
+  const name = fromText(header.name)
+
+  return [varint(name.length), name, ...lengthAndBytes(header.value)]
 }
 
 /** @throws {MalformedRecordError} with the error and its offset */
@@ -129,6 +143,29 @@ export function hasHeader (bytes: Uint8Array, name: string): boolean {
   }
 
   return false
+}
+
+/**
+ * Returns the bytes of a record's headers that have one of these ASCII names. They alias the record.
+ *
+ * @throws {MalformedRecordError} if its headers can't be read
+ * @internal
+ */
+export function encodedHeadersOf (bytes: Uint8Array, names: readonly string[]): Uint8Array[] {
+  const cursor = new RecordCursor(bytes)
+  const headers: Uint8Array[] = []
+  cursor.skipOptional('the key')
+  for (let left = cursor.headers(), index = 0; index < left; index++) {
+    const from = cursor.at
+    const nameAt = cursor.skipName(index)
+    const isWanted = names.some(name => isName(name, bytes, nameAt, cursor.at))
+    cursor.skipOptional('the value of a header')
+    if (isWanted) {
+      headers.push(bytes.subarray(from, cursor.at))
+    }
+  }
+
+  return headers
 }
 
 function isName (name: string, bytes: Uint8Array, from: number, to: number): boolean {

@@ -4,7 +4,13 @@ import { bytesEqual } from './bytes.js'
 import { FRAME_BYTES_MAX, FRAME_HEADER_BYTES, LARGE_BLOCK_BYTES_MAX } from './frame.js'
 import { isPeerId } from './ids.js'
 import { Settings } from './pb/descriptor.pb.js'
-import { PARTITIONS_MAX, PEERS_MAX, SHARDS_MAX } from './pb/options.pb.js'
+import {
+  INDEXED_HEADER_LENGTH_MAX,
+  INDEXED_HEADERS_MAX,
+  PARTITIONS_MAX,
+  PEERS_MAX,
+  SHARDS_MAX
+} from './pb/options.pb.js'
 import { ID_WINDOW_MS_MAX, ID_WINDOW_MS_MIN } from './record-id.js'
 import { companionName, groupStreamName, kindOf } from './stream-kinds.js'
 
@@ -125,6 +131,37 @@ export function whyNotKeyIndex ({ name, content }: Pick<Settings, 'name' | 'cont
   return content === 'records' ? undefined : `keyIndex needs content records, and the blocks of ${name} have no keys`
 }
 
+/**
+ * Returns why a stream can't have its setting `indexedHeaders`; undefined if it can, or doesn't have it.
+ *
+ * @internal
+ */
+export function whyNotIndexedHeaders (
+  { indexedHeaders: names = [], keyIndex, compact }: Pick<Settings, 'indexedHeaders' | 'keyIndex' | 'compact'>
+): string | undefined {
+  if (names.length === 0) {
+    return undefined
+  }
+  if (names.length > INDEXED_HEADERS_MAX) {
+    return `indexedHeaders has ${names.length} names, but a stream can index at most ${INDEXED_HEADERS_MAX}`
+  }
+  // The command line separates names by commas, and a name from its value by an equals sign.
+  const invalid = names.find(name => name.length > INDEXED_HEADER_LENGTH_MAX || /^$|[^\x21-\x7e]|[,=]/.test(name))
+  if (invalid != null) {
+    const rule = `1 to ${INDEXED_HEADER_LENGTH_MAX} printable ASCII characters without spaces, commas and equals signs`
+    return `indexedHeaders has the name ${JSON.stringify(invalid)}, which is not ${rule}`
+  }
+  const repeated = names.find((name, index) => names.indexOf(name) !== index)
+  if (repeated != null) {
+    return `indexedHeaders has the name ${repeated} twice`
+  }
+  if (compact != null) {
+    return "a stream can't have both indexedHeaders and compact, because a search by a header would return replaced records. Turn one of them off"
+  }
+
+  return keyIndex === true ? undefined : 'indexedHeaders needs keyIndex: turn both on or off'
+}
+
 /** Returns why a stream can't have its setting `compact`; undefined if it can, or doesn't have it. */
 export function whyNotCompact (
   settings: Pick<Settings, 'name' | 'content' | 'keyIndex' | 'compact' | 'partition' | 'partitions'>
@@ -199,7 +236,8 @@ export function checkSettings (settings: Settings): void {
   if (settings.placedKeys === true && settings.keyIndex !== true) {
     throw new InvalidDescriptorError('placedKeys needs keyIndex')
   }
-  const obstacle = whyNotCompact(settings) ?? (settings.keyIndex === true ? whyNotKeyIndex(settings) : undefined)
+  const obstacle = whyNotIndexedHeaders(settings) ?? whyNotCompact(settings) ??
+    (settings.keyIndex === true ? whyNotKeyIndex(settings) : undefined)
   if (obstacle != null) {
     throw new InvalidDescriptorError(obstacle)
   }

@@ -40,6 +40,7 @@ function comparable (settings: Settings): Record<string, string> {
     compression: settings.compression ?? 'producer',
     keyIndex: settings.keyIndex === true,
     placedKeys: settings.placedKeys === true,
+    indexedHeaders: listed(settings.indexedHeaders ?? []),
     compact: compact != null,
     'compact.minLagMs': compact?.minLagMs ?? 'not set',
     'compact.maxLagMs': compact?.maxLagMs ?? 'not set',

@@ -16,11 +16,12 @@ import {
   SHARDS_MAX,
   STREAM_NAME_WORDS,
   whyNotCompact,
+  whyNotIndexedHeaders,
   whyNotKeyIndex,
   whyNotPartitions
 } from '../chain/index.js'
 import { InvalidArgumentError } from '../base/errors.js'
-import { custom, flag, group, oneOf, Options, whole } from '../base/options.js'
+import { custom, flag, group, listOf, oneOf, Options, whole } from '../base/options.js'
 import { peersOrAll } from './validators.js'
 import type { OptionTable } from '../base/options.js'
 import type { Compact, Compression, Content, Settings } from '../chain/index.js'
@@ -74,6 +75,13 @@ export interface StreamSettings {
    * @default true with `keyIndex`
    */
   readonly placedKeys?: boolean | undefined
+  /**
+   * The names of up to 8 headers that nodes index too, for `where`, `ifNone` and `eraseWhere`. Each has 1 to 64
+   * printable ASCII characters, without spaces, commas and equals signs. A change replaces the whole list, and also
+   * applies to the existing records. The setting implies `keyIndex`, excludes `compact`, and needs the cluster level 3.
+   * @default none
+   */
+  readonly indexedHeaders?: readonly string[] | undefined
   /** keep only the latest record of each key. It implies `keyIndex` @default false */
   readonly compact?: boolean | CompactOptions | undefined
   /**
@@ -166,6 +174,7 @@ const SETTINGS_TABLE = {
   erasable: flag,
   keyIndex: flag,
   placedKeys: flag,
+  indexedHeaders: listOf(custom<string>('the name of a header', value => typeof value === 'string')),
   compact: custom<boolean | CompactOptions>(
     'true, false or an object',
     value => ['boolean', 'object'].includes(typeof value)
@@ -216,7 +225,8 @@ export function resolveSettings (
     requireSignatures = false,
     compression = 'producer',
     compact: compacting = false,
-    keyIndex = compacting !== false,
+    indexedHeaders = [],
+    keyIndex = compacting !== false || indexedHeaders.length > 0,
     placedKeys = keyIndex,
     partitions = 1,
     ...resolved
@@ -227,6 +237,7 @@ export function resolveSettings (
   const compact = compacting === false ? undefined : resolveCompact(compacting)
   streamName.check(name, 'createStream: name')
   const obstacle = (partitions > 1 ? whyNotPartitions(name, partitions) : undefined) ??
+    whyNotIndexedHeaders({ indexedHeaders, keyIndex, compact }) ??
     whyNotCompact({ name, content, keyIndex, compact, partitions }) ??
     (keyIndex ? whyNotKeyIndex({ name, content }) : undefined)
   if (obstacle != null) {
@@ -246,6 +257,7 @@ export function resolveSettings (
     ...compression === 'producer' ? {} : { compression },
     ...keyIndex ? { keyIndex } : {},
     ...placedKeys ? { placedKeys } : {},
+    ...indexedHeaders.length > 0 ? { indexedHeaders } : {},
     ...compact == null ? {} : { compact },
     ...partitions > 1 ? { partitions } : {},
     ...erasable && kindOf(name).holds === 'data' ? { erasable } : {},
@@ -264,6 +276,14 @@ export function resolveChange (settings: ChangeableSettings): SettingsChange {
     resolved = { ...others, compact: { minLagMs: 0, maxLagMs: 0, tombstoneMs: 0 } }
   } else if (compact != null) {
     resolved = { ...others, keyIndex: others.keyIndex ?? true, compact: resolveCompact(compact) }
+  }
+  if (others.indexedHeaders != null && others.indexedHeaders.length > 0) {
+    const { indexedHeaders, keyIndex = true } = others
+    const obstacle = whyNotIndexedHeaders({ indexedHeaders, keyIndex })
+    if (obstacle != null) {
+      throw new InvalidArgumentError(`alter: ${obstacle}`)
+    }
+    resolved = { ...resolved, keyIndex }
   }
   const change = Object.fromEntries(
     Object.entries(resolved).filter(([, value]) => value !== undefined)

@@ -54,7 +54,7 @@ export function refusalError (refusal: Refusal, shard: RefusingShard, request?: 
     case 'tailMismatch':
       return new TailMismatchError(tailToken(shard, request?.expectTail), tailToken(shard, refusal.tail))
     case 'keyConflict':
-      return new KeyConflictError(refusal.expected, refusal.height, refusal.index)
+      return new KeyConflictError(refusal.expected, refusal.height, refusal.index, refusal.failed)
     case 'untimely':
       return whyUntimely(request?.signingTimes, refusal.timestamp) ?? new MalformedRecordError('it has a wrong time', 0)
     case 'tooLarge':

@@ -14,6 +14,7 @@ const CHANGE_OF_SETTING: Record<keyof SettingsChange, AdminChange> = {
   erasable: 'erasure',
   keyIndex: 'compaction',
   placedKeys: 'compaction',
+  indexedHeaders: 'compaction',
   compact: 'compaction',
   writers: 'lists',
   readers: 'lists',

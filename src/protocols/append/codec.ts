@@ -23,8 +23,8 @@ import type { Frame } from '../../chain/index.js'
 import type { AppendAck, AppendHead, AppendPlace, AppendRequest } from './service.js'
 
 export const APPEND_PROTOCOL = '/catenary/append/1'
-/** a frame and the request's other fields, the longest of which is the name */
-export const APPEND_REQUEST_BYTES_MAX = LARGE_FRAME_BYTES_MAX + 4096
+/** a frame and the request's other fields, the longest of which are the selectors */
+export const APPEND_REQUEST_BYTES_MAX = LARGE_FRAME_BYTES_MAX + 64 * 1024
 export const APPEND_ANSWER_BYTES_MAX = 16 * 1024 + 2 * STORED_SALTS_BYTES_MAX
 /** number of the field `frame` */
 const FRAME_FIELD = 14
@@ -46,6 +46,7 @@ export function encodeAppendRequest (id: number, request: AppendRequest): [Uint8
     ifHeight: typeof expectKey === 'number' ? expectKey : undefined,
     conditions: typeof expectKey === 'object' ? expectKey : [],
     ifAbsent: expectKey === 'absent',
+    ifNone: request.ifNone,
     ackTimeoutMs: request.ackTimeoutMs,
     proof: request.proof === true,
     traceparent: request.traceparent ?? '',
@@ -96,6 +97,7 @@ export function decodeAppendRequest (bytes: Uint8Array): ArrivedAppend {
     producerName: pb.producerName,
     expectTail: pb.expectEmpty ? 'empty' : pb.expectTail,
     ...expectKey == null ? {} : { expectKey },
+    ...pb.ifNone == null ? {} : { ifNone: pb.ifNone },
     ackTimeoutMs: pb.ackTimeoutMs,
     proof: pb.proof,
     partitions: pb.partitions,

@@ -12,10 +12,10 @@ import type {
 } from '../../chain/index.js'
 import type { LastBlock } from '../../chain/log/producers-table.js'
 import type { Ack } from '../../chain/ack.js'
-import type { KeyCondition } from './append.pb.js'
+import type { KeyCondition, SelectorCondition } from './append.pb.js'
 import type { SigningTimes } from '../../chain/record-signature.js'
 
-export type { KeyCondition }
+export type { KeyCondition, SelectorCondition }
 
 /** maximum number of positions in an ack */
 export const PLACES_MAX = 1 + MORE_PLACES_MAX
@@ -57,6 +57,8 @@ export interface AppendRequest {
    * list that isn't empty
    */
   readonly expectKey?: Height | 'absent' | readonly KeyCondition[]
+  /** conditions that no record from a height on matches a selector */
+  readonly ifNone?: readonly SelectorCondition[] | undefined
   /** the writer relies on the check of ids, and sends all repeats of a record to the same partition */
   readonly hasIds?: boolean | undefined
   /** the caller has just checked the records by the stream's rules, and found no id; only in this process */

@@ -1,6 +1,7 @@
 import { InvalidArgumentError } from '../../base/errors.js'
-import { sha256, toHex, wholeNameOf } from '../../chain/index.js'
+import { sha256, toHex, wholeNameOf, whyNotIndexedHeaders } from '../../chain/index.js'
 import type { Settings } from '../../chain/index.js'
+import type { Selector } from '../../chain/selector.js'
 import type { FindAnswer } from './find.pb.js'
 
 export type { FindAnswer, FindRequest, FoundRecord } from './find.pb.js'
@@ -20,6 +21,23 @@ export function checkKeyIndex (settings: Settings, mayGetOne?: () => boolean): v
       `Stream ${wholeNameOf(settings)} has no key index. ${howToGet('--key-index', settings, mayGetOne?.())}`
     )
   }
+}
+
+/** Returns an error with the remedy if a selector has a header that the stream doesn't index; undefined otherwise. */
+export function whyNotIndexed (selector: Selector, settings: Settings): InvalidArgumentError | undefined {
+  const { indexedHeaders = [], compact } = settings
+  const term = selector.flat().find(({ header }) => header != null && !indexedHeaders.includes(header))
+  if (term == null) {
+    return undefined
+  }
+  const name = wholeNameOf(settings)
+  const names = [...indexedHeaders, term.header!]
+  const obstacle = whyNotIndexedHeaders({ indexedHeaders: names, keyIndex: true, compact })
+  const remedy = obstacle == null
+    ? `To index it: catenary stream alter ${name} --indexed-headers ${names.join()}`
+    : `It can't be added: ${obstacle}`
+
+  return new InvalidArgumentError(`Stream ${name} doesn't index the header ${JSON.stringify(term.header)}. ${remedy}`)
 }
 
 /** @throws {InvalidArgumentError} with the remedy, if the records of a key may be in any partition */

@@ -7,6 +7,7 @@
 bool add_checksums(napi_env env, napi_value exports);
 bool add_chain(napi_env env, napi_value exports);
 bool add_sealed_index(napi_env env, napi_value exports);
+bool add_terms(napi_env env, napi_value exports);
 bool add_maps(napi_env env, napi_value exports);
 bool add_file_system(napi_env env, napi_value exports);
 bool add_kafka_batch(napi_env env, napi_value exports);

@@ -134,7 +134,7 @@ export class FeatureList {
     return this.#features.every(({ rules }) => rules?.mayExpire?.(owner, before) ?? true)
   }
 
-  /** Appends a frame that has `expectKey`. @throws {InvalidArgumentError} if no feature handles that */
+  /** Appends a frame that has `expectKey` or `ifNone`. @throws {InvalidArgumentError} if no feature handles that */
   async appendIf (owner: SegmentOwner, request: AppendRequest): Promise<ShardAppendResult> {
     for (const { rules } of this.#features) {
       if (rules?.appendIf != null) {
@@ -142,6 +142,6 @@ export class FeatureList {
       }
     }
 
-    throw new InvalidArgumentError("This node can't check conditions on keys. Append without ifHeight and ifAbsent")
+    throw new InvalidArgumentError("This node can't check conditions. Append without ifHeight, ifAbsent and ifNone")
   }
 }

@@ -16,7 +16,7 @@ export async function reservedBytesIn (data: string): Promise<ReservedBytes> {
     for (const { name, folder: isFolder, bytes, writtenBytes } of entries) {
       if (isFolder) {
         folders.push(`${folder}/${name}`)
-      } else if (!name.endsWith('.keys')) {
+      } else if (!name.endsWith('.keys') && !name.endsWith('.summary')) {
         // A sealed segment no longer grows, even if a compressing file system reports fewer written bytes.
         const isOpen = name.endsWith('.data') && !names.has(name.replace(/data$/, 'index'))
         total.promised += bytes

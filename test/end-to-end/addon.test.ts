@@ -52,7 +52,8 @@ describe('the native addon', () => {
       ...['x64', 'arm64'].includes(process.arch) ? ['packs'] : [],
       ...process.platform === 'linux' ? ['process'] : [],
       'chain',
-      'index'
+      'index',
+      'terms'
     ]
     expect(Object.keys(addon)).to.deep.equal(addonProblem == null ? parts : [])
   })

@@ -315,12 +315,15 @@ describe('a packed segment', () => {
   it('gives its key index up if the disk has no other room', async () => {
     fill(store)
     await seal(store)
-    await storage.indexKeys(segment, async () => new Int32Array(1_000).fill(7))
+    await storage.indexKeys(segment, 0, async () => [new Uint32Array(2_000).fill(7)])
     const { length } = fileOf(storage, 'keys')
     Object.assign(storage.memory, { room: () => ({ freeBytes: 0, totalBytes: 0 }) })
     storage = await storage.reopen()
 
-    expect([await storage.giveWay(length + 1), storage.hasKeys(segment)]).to.deep.equal([false, true])
+    expect([await storage.giveWay(length + 1), await storage.searchKeys(segment, 0, []) != null]).to.deep.equal([
+      false,
+      true
+    ])
     expect([await storage.giveWay(length), extensions(storage)]).to.deep.equal([true, ['packed']])
   })
 

@@ -32,7 +32,7 @@ import { formatCount } from '../../base/format-count.js'
 import { tryToCount } from '../output/copy-counts.js'
 import { learnKeyNames, resolveKeys } from '../options/key-arguments.js'
 import { onlyGiven } from '../../base/undefined-options.js'
-import type { Client, Stream } from '../../api/surface.js'
+import type { Client, Stream, StreamSettings } from '../../api/surface.js'
 import type { Output, Terminal } from '../output/terminal.js'
 import type { KeyContext } from '../options/key-arguments.js'
 
@@ -55,6 +55,12 @@ const blockSizeOption = sizeOption(
 const compression = {
   choices: COMPRESSIONS,
   describe: 'which data is stored compressed. producer: what arrives compressed; zstd: all of it'
+}
+const indexedHeadersOption = {
+  array: true as const,
+  value: 'names',
+  describe: "index these headers of all records, such as type,customer; implies --key-index. '' indexes none",
+  coerce: (lists: readonly string[]): string[] => lists.flatMap(list => list === '' ? [] : list.split(','))
 }
 const retention = {
   type: 'string' as const,
@@ -115,6 +121,7 @@ export const createCommand = defineCommand('create <name>', 'create a stream', {
         type: 'boolean',
         describe: 'index the keys of records, for tables and reads by key; excludes the archive and more partitions'
       })
+      .option('indexed-headers', indexedHeadersOption)
       .option('erasable', {
         type: 'boolean',
         default: true,
@@ -141,6 +148,7 @@ export const createCommand = defineCommand('create <name>', 'create a stream', {
       compression,
       content,
       keyIndex,
+      indexedHeaders,
       erasable,
       writers,
       readers,
@@ -164,13 +172,14 @@ export const createCommand = defineCommand('create <name>', 'create a stream', {
       compression,
       content,
       keyIndex,
+      indexedHeaders,
       erasable,
       retention,
       compact: compactOf(given)
     }
     return async ({ client, keyFile, terminal, output }) => {
       const options = { signal: terminal.interrupt }
-      if ((archiving === true || (archiveAfter ?? 0) > 0) && (keyIndex ?? Boolean(settings.compact))) {
+      if ((archiving === true || (archiveAfter ?? 0) > 0) && asksForKeyIndex(settings)) {
         throw tableNotArchived(name)
       }
       const lists = await resolveLists({ writers, readers, admins }, { client, terminal, output })
@@ -241,6 +250,7 @@ export const alterCommand = defineCommand('alter <stream>', "change a stream's s
         type: 'boolean',
         describe: 'index the keys of all records, for tables and reads by key; excludes the archive and more partitions'
       })
+      .option('indexed-headers', indexedHeadersOption)
       .option(
         'writers',
         peers(
@@ -267,6 +277,7 @@ export const alterCommand = defineCommand('alter <stream>', "change a stream's s
         compression,
         erasable,
         keyIndex,
+        indexedHeaders,
         writers,
         readers,
         admins,
@@ -290,6 +301,7 @@ export const alterCommand = defineCommand('alter <stream>', "change a stream's s
         compression,
         erasable,
         keyIndex,
+        indexedHeaders,
         ...await resolveLists({ writers, readers, admins }, { client, terminal, output }),
         retention,
         compact: compactOf(flags, stream.settings.compact)
@@ -299,7 +311,7 @@ export const alterCommand = defineCommand('alter <stream>', "change a stream's s
         stream.checkWhole(partitions == null ? 'a list of peers' : '--partitions')
       }
       const wantsArchive = archiving === true || (archiveAfter ?? 0) > 0
-      if (wantsArchive && (keyIndex ?? Boolean(given.compact))) {
+      if (wantsArchive && asksForKeyIndex(given)) {
         throw tableNotArchived(stream.name)
       }
       if (partitions != null) {
@@ -311,7 +323,7 @@ export const alterCommand = defineCommand('alter <stream>', "change a stream's s
       if (wantsArchive && keyIndex === false && await stream.parts.first.compaction({ signal }) == null) {
         stream.checkWhole('--archiving')
         // The key index is removed first, because a stream that has one can't be archived.
-        await stream.alter({ keyIndex, compact: given.compact }, { signal })
+        await stream.alter({ keyIndex, indexedHeaders, compact: given.compact }, { signal })
       }
       const rows = await configureArchive(client, stream, { archiving, archiveAfter, keepLocal }, signal)
       const settings = Object.keys(change).length === 0
@@ -323,6 +335,12 @@ export const alterCommand = defineCommand('alter <stream>', "change a stream's s
       await output.result({ stream: stream.id, settings }, facts.toString())
     }
 })
+
+function asksForKeyIndex (
+  { keyIndex, compact, indexedHeaders = [] }: Pick<StreamSettings, 'keyIndex' | 'compact' | 'indexedHeaders'>
+): boolean {
+  return keyIndex ?? (Boolean(compact) || indexedHeaders.length > 0)
+}
 
 /** Explains why a new stream has fewer copies than its replication. Returns an empty text if it has all of them. */
 async function describeShortage (client: Client, stream: Stream, signal: AbortSignal): Promise<string> {

@@ -66,9 +66,10 @@ export const tables: Feature = {
         },
         appendIf: async (owner, request) => await conditions.append(owner, request)
       },
-      // The core erases survivors and key indexes together with their segments.
+      // The core erases survivors, key indexes and their summaries together with their segments.
       copies: new MissedCompactions(core),
-      // Key indexes and survivors have nothing that must outlast their records.
+      // Key indexes, summaries and survivors have nothing that must outlast their records. The storage removes a
+      // summary before any of its segments.
       losses: { records: 'unaffected', durability: 'unaffected', stream: 'unaffected' }
     }
   }

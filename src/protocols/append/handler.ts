@@ -152,7 +152,9 @@ class AppendServer {
       throw new ProtocolError(`${this.#peer} appends but does not read its acknowledgements`)
     }
 
-    const ofPeer = (this.#inFlight.get(this.#peer) ?? 0) + bytes + REQUEST_BYTES
+    // The selectors of a request can be much larger than its frame.
+    const heldBytes = Math.max(bytes + REQUEST_BYTES, message.length)
+    const ofPeer = (this.#inFlight.get(this.#peer) ?? 0) + heldBytes
     this.#inFlight.set(this.#peer, ofPeer)
     let appended: Promise<AppendAck>
     if (ofPeer > PEER_IN_FLIGHT_BYTES_MAX) {
@@ -179,12 +181,12 @@ class AppendServer {
       )
     }
     const answer: Promise<AppendAnswer> = appended.then(
-      ack => ({ id, ack, credit: this.#used(bytes) }),
+      ack => ({ id, ack, credit: this.#used(bytes, heldBytes) }),
       (failure: unknown) => {
         if (arrived.pack != null && failure instanceof InvalidFrameError) {
           this.#channel.refuse(failure) // as for a frame that can't be parsed
         }
-        return { id, failure, credit: this.#used(bytes) }
+        return { id, failure, credit: this.#used(bytes, heldBytes) }
       }
     )
     const before = this.#last.get(request.stream)
@@ -210,9 +212,9 @@ class AppendServer {
     return await (refusal ?? this.#service.append({ ...request, frame: unpackAppend(pack) }, this.#peer))
   }
 
-  #used (bytes: number): number {
+  #used (bytes: number, heldBytes: number): number {
     this.#inFlightBytes -= bytes
-    const ofPeer = this.#inFlight.get(this.#peer)! - bytes - REQUEST_BYTES
+    const ofPeer = this.#inFlight.get(this.#peer)! - heldBytes
     if (ofPeer === 0) {
       this.#inFlight.delete(this.#peer)
     } else {

@@ -1,18 +1,23 @@
 /**
- * The `.keys` files, which list the blocks of a sealed segment by the hashes of their keys
- * (`docs/reference/formats.md`). A search reads one bucket of a file. A missing or damaged file is no error, because it
- * can always be rebuilt.
+ * The files of key indexes and of their summaries (`docs/reference/formats.md`). Each has pairs of a hash and an
+ * ordinal, in buckets. A search reads one bucket for each hash. A missing or damaged file is no error, because it can
+ * always be rebuilt.
  */
 import { crc32 } from 'node:zlib'
 import { LRUCache } from 'lru-cache'
 import { nextTurn } from '../../base/clock.js'
 import { isMissing, isUnreadable, newName, refusal, writeWhole } from '../disk/disk.js'
+import { ALIGNMENT_BYTES } from './mapped-data.js'
 import type { Clock } from '../../base/clock.js'
 import type { Disk } from '../disk/disk.js'
+import type { MapCache } from '../disk/map-cache.js'
+
+/** the hash that no key and no header has. Its ordinals may have any hash */
+export const ANY_HASH = 0
 
 /** `CTK1` */
 const MAGIC = 0x314b5443
-/** the words before the directory: magic, number of buckets, checksum of the directory, zero */
+/** the words before the directory: magic, number of buckets, checksum of the directory, tag */
 const HEADER_WORDS = 4
 const WORD_BYTES = 4
 /** average number of pairs in a bucket, at most */
@@ -21,147 +26,264 @@ const BUCKET_PAIRS = 256
 const CACHE_BYTES = 32 * 1024 * 1024
 /** estimated memory of a cache entry besides its words */
 const ENTRY_BYTES = 256
-/** number of blocks that are distributed to the buckets in one turn of the event loop */
-const SLICE_BLOCKS = 1 << 18
+/** number of words that are processed in one turn of the event loop */
+const SLICE_WORDS = 1 << 18
 
+/** Returns pairs that include all those with a hash that was searched for. They are ordered by their ordinals. */
+export type KeyBuckets = (hash: number) => Uint32Array
+
+export interface KeyFilesOptions {
+  readonly disk: Disk
+  readonly maps: MapCache
+  readonly clock: Pick<Clock, 'defer'>
+}
+
+interface KeyFile {
+  /** without the extension */
+  readonly path: string
+  /** identifies the file in the cache. A rebuilt file gets another number */
+  readonly version: number
+  /** a checksum of what the file was built for; undefined until the file is read */
+  tag: number | undefined
+}
+
+/** The files with one extension. All paths are given without it. */
 export class KeyFiles {
-  readonly #disk: Disk
-  readonly #clock: Pick<Clock, 'defer'>
-  /** a number for each existing file, by its segment's path. A rebuilt file gets another one */
-  readonly #versions = new Map<string, number>()
+  readonly #options: KeyFilesOptions
+  readonly #extension: string
+  readonly #files = new Map<string, KeyFile>()
   #nextVersion = 0
-  readonly #cache = new LRUCache<string, Uint32Array>({
+  readonly #cache = new LRUCache<number | string, Uint32Array>({
     maxSize: CACHE_BYTES,
     sizeCalculation: ({ byteLength }) => byteLength + ENTRY_BYTES
   })
 
-  constructor (disk: Disk, clock: Pick<Clock, 'defer'>) {
-    this.#disk = disk
-    this.#clock = clock
+  constructor (extension: string, options: KeyFilesOptions) {
+    this.#extension = extension
+    this.#options = options
   }
 
-  /** Records that a segment has a file. @param path - of the segment's files, without an extension */
-  add (path: string): void {
-    this.#versions.set(path, this.#nextVersion++)
+  /** Records that a file exists. */
+  add (path: string, tag?: number): void {
+    this.forget(path)
+    this.#files.set(path, { path, version: this.#nextVersion++, tag })
+  }
+
+  /** Stops using a file. */
+  forget (path: string): void {
+    const file = this.#files.get(path)
+    if (file != null) {
+      this.#files.delete(path)
+      this.#options.maps.drop(file)
+    }
   }
 
   /** number of files that were added, and have been removed, replaced or found damaged since */
   get lost (): number {
-    return this.#nextVersion - this.#versions.size
+    return this.#nextVersion - this.#files.size
   }
 
-  has (path: string): boolean {
-    return this.#versions.has(path)
+  paths (): Iterable<string> {
+    return this.#files.keys()
   }
 
-  /** Returns the size of a segment's file; 0 if it has none. */
+  /** Returns true if a file is known to have this tag. After a start, that takes a search of the file. */
+  has (path: string, tag: number): boolean {
+    return this.#files.get(path)?.tag === tag
+  }
+
+  /** Returns the size of a file; 0 if there is none. */
   bytesOf (path: string): number {
-    return this.has(path) ? Math.max(0, this.#disk.sizeOf(`${path}.keys`)) : 0
+    return this.#files.has(path) ? Math.max(0, this.#options.disk.sizeOf(path + this.#extension)) : 0
   }
 
   /**
-   * Writes a segment's file. @param hashes - the key hash of each block, 0 for those without a key
+   * Writes a file.
    *
+   * @param chunksOf - returns all pairs, ordered by their ordinals. It is called several times
    * @throws {StorageError}
    */
-  async write (path: string, hashes: Int32Array): Promise<void> {
-    const buckets = 2 ** Math.ceil(Math.log2(Math.max(1, hashes.length / BUCKET_PAIRS)))
+  async write (path: string, tag: number, chunksOf: () => Iterable<Uint32Array>): Promise<void> {
+    let words = 0
+    await this.#eachSlice(chunksOf(), ({ length }) => {
+      words += length
+    })
+    const buckets = 2 ** Math.ceil(Math.log2(Math.max(1, words / 2 / BUCKET_PAIRS)))
     // first the size of each bucket, then the place of its next pair
     const next = new Uint32Array(buckets)
-    await this.#each(hashes, hash => next[hash & (buckets - 1)]!++)
+    await this.#eachSlice(chunksOf(), slice => {
+      for (let at = 0; at < slice.length; at += 2) {
+        next[slice[at]! & (buckets - 1)]!++
+      }
+    })
     let count = 0
     next.forEach((size, bucket) => {
       next[bucket] = count
       count += size
     })
-    const pairs = new Uint32Array(2 * count)
-    await this.#each(hashes, (hash, ordinal) => {
-      const at = 2 * next[hash & (buckets - 1)]!++
-      pairs[at] = hash
-      pairs[at + 1] = ordinal
+    const pairs = new Uint32Array(words)
+    await this.#eachSlice(chunksOf(), slice => {
+      for (let at = 0; at < slice.length; at += 2) {
+        const place = 2 * next[slice[at]! & (buckets - 1)]!++
+        pairs[place] = slice[at]!
+        pairs[place + 1] = slice[at + 1]!
+      }
     })
 
     const directory = new Uint32Array(2 * buckets)
     next.forEach((end, bucket) => {
       directory.set([end, crc32(pairs.subarray(2 * (next[bucket - 1] ?? 0), 2 * end))], 2 * bucket)
     })
-    const header = Uint32Array.of(MAGIC, buckets, checksumOf(path, directory), 0)
+    const header = Uint32Array.of(MAGIC, buckets, checksumOf(path, directory), tag)
+    // A search must not combine the directory of an earlier file with the buckets of this one.
+    this.forget(path)
     try {
-      await writeWhole(this.#disk, `${path}.keys`, [header, directory, pairs].map(bytesOf))
+      await writeWhole(this.#options.disk, path + this.#extension, [header, directory, pairs].map(bytesOf))
     } catch (err) {
-      throw refusal(`${path}.keys`, err)
+      throw refusal(path + this.#extension, err)
     }
-    this.add(path)
+    this.add(path, tag)
   }
 
   /**
-   * Returns the ordinals of the blocks with a key hash; undefined if the file has to be built.
+   * Returns the buckets of some hashes; undefined if the file has to be built.
    *
+   * @param tag - the tag that the file must have; undefined if any will do
    * @throws {StorageError}
    */
-  async search (path: string, hash: number, newestFirst: boolean): Promise<Iterable<number> | undefined> {
-    const version = this.#versions.get(path)
-    const pairs = version == null ? undefined : await this.#bucketOf(path, version, hash)
-    if (pairs == null && this.#versions.get(path) === version) {
-      this.#versions.delete(path)
+  async search (path: string, tag: number | undefined, hashes: readonly number[]): Promise<KeyBuckets | undefined> {
+    const file = this.#files.get(path)
+    const directory = file && (this.#cache.get(file.version) ?? await this.#readDirectory(file))
+    if (file == null || directory == null || (tag != null && tag !== file.tag)) {
+      return undefined
+    }
+    const mask = directory.length / 2 - 1
+    // Many hashes may share a bucket that is too large for the cache.
+    const buckets = new Map<number, Uint32Array>()
+    for (const hash of hashes) {
+      const bucket = hash & mask
+      const name = `${file.version} ${bucket}`
+      let pairs = buckets.get(bucket) ?? this.#cache.get(name)
+      if (pairs == null) {
+        pairs = (await this.#readBuckets(file, directory, bucket, bucket + 1))?.[0]
+        if (pairs == null) {
+          return undefined
+        }
+        this.#cache.set(name, pairs)
+      }
+      buckets.set(bucket, pairs)
     }
 
-    return pairs && ordinalsIn(pairs, hash >>> 0, newestFirst)
+    return hash => buckets.get(hash & mask)!
   }
 
-  /** Removes a segment's file, and a partial one. Rejects with the disk's error. */
+  /** Returns each hash of a file once, in chunks; undefined if the file has to be built. @throws {StorageError} */
+  async distinctHashes (path: string, tag: number): Promise<Uint32Array[] | undefined> {
+    const file = this.#files.get(path)
+    const directory = file && await this.#readDirectory(file)
+    if (file?.tag !== tag || directory == null) {
+      return undefined
+    }
+    const count = directory.length / 2
+    const step = SLICE_WORDS / 2 / BUCKET_PAIRS
+    const chunks: Uint32Array[] = []
+    for (let first = 0; first < count; first += step) {
+      const buckets = await this.#readBuckets(file, directory, first, Math.min(count, first + step))
+      if (buckets == null) {
+        return undefined
+      }
+      const hashes = new Set<number>()
+      for (const pairs of buckets) {
+        for (let at = 0; at < pairs.length; at += 2) {
+          hashes.add(pairs[at]! | 0) // A set needs no memory on the heap for a signed integer.
+        }
+      }
+      chunks.push(Uint32Array.from(hashes))
+      await nextTurn(this.#options.clock)
+    }
+
+    return chunks
+  }
+
+  /** Removes a file, and a partial one. @throws {StorageError} */
   async remove (path: string): Promise<void> {
-    this.#versions.delete(path)
-    for (const name of [`${path}.keys`, newName(`${path}.keys`)]) {
-      if (this.#disk.sizeOf(name) !== -1) {
-        await this.#disk.remove(name)
+    const { disk } = this.#options
+    this.forget(path)
+    for (const name of [path + this.#extension, newName(path + this.#extension)]) {
+      try {
+        if (disk.sizeOf(name) !== -1) {
+          await disk.remove(name)
+        }
+      } catch (err) {
+        throw refusal(name, err)
       }
     }
   }
 
-  async #bucketOf (path: string, version: number, hash: number): Promise<Uint32Array | undefined> {
-    const directory = this.#cache.get(`${version}`) ?? await this.#readDirectory(path)
-    if (directory == null) {
-      return undefined
-    }
-    this.#cache.set(`${version}`, directory)
-    const bucket = hash & (directory.length / 2 - 1)
-    const cached = this.#cache.get(`${version} ${bucket}`)
-    if (cached != null) {
-      return cached
+  /** Returns the pairs of each bucket in `[first, end)`; undefined if one of them is damaged. */
+  async #readBuckets (
+    file: KeyFile,
+    directory: Uint32Array,
+    first: number,
+    end: number
+  ): Promise<Uint32Array[] | undefined> {
+    const startOf = (bucket: number): number => bucket === 0 ? 0 : 2 * directory[2 * bucket - 2]!
+    const from = startOf(first)
+    const words = await this.#read(file, HEADER_WORDS + directory.length + from, startOf(end) - from)
+    const buckets: Uint32Array[] = []
+    for (let bucket = first; bucket < end; bucket++) {
+      const pairs = words?.subarray(startOf(bucket) - from, startOf(bucket + 1) - from)
+      if (pairs == null || crc32(pairs) !== directory[2 * bucket + 1]) {
+        this.#forgetDamaged(file)
+        return undefined
+      }
+      buckets.push(pairs)
     }
 
-    const from = directory[2 * bucket - 2] ?? 0
-    const to = directory[2 * bucket]!
-    const pairs = await this.#read(path, HEADER_WORDS + directory.length + 2 * from, 2 * (to - from))
-    if (pairs == null || crc32(pairs) !== directory[2 * bucket + 1]) {
-      return undefined
-    }
-    this.#cache.set(`${version} ${bucket}`, pairs)
-
-    return pairs
+    return buckets
   }
 
-  async #readDirectory (path: string): Promise<Uint32Array | undefined> {
-    const [magic, buckets = 0, checksum] = await this.#read(path, 0, HEADER_WORDS) ?? []
-    const directory = magic === MAGIC ? await this.#read(path, HEADER_WORDS, 2 * buckets) : undefined
+  async #readDirectory (file: KeyFile): Promise<Uint32Array | undefined> {
+    const [magic, buckets = 0, checksum, tag] = await this.#read(file, 0, HEADER_WORDS) ?? []
+    const directory = magic === MAGIC ? await this.#read(file, HEADER_WORDS, 2 * buckets) : undefined
+    if (directory == null || checksumOf(file.path, directory) !== checksum) {
+      this.#forgetDamaged(file)
+      return undefined
+    }
+    file.tag = tag
+    this.#cache.set(file.version, directory)
 
-    return directory != null && checksumOf(path, directory) === checksum ? directory : undefined
+    return directory
   }
 
-  /** Reads words; returns undefined if the file is missing, too short or unreadable. */
-  async #read (path: string, from: number, count: number): Promise<Uint32Array | undefined> {
-    const name = `${path}.keys`
+  #forgetDamaged (file: KeyFile): void {
+    if (this.#isCurrent(file)) {
+      this.forget(file.path)
+    }
+  }
+
+  #isCurrent (file: KeyFile): boolean {
+    return this.#files.get(file.path) === file
+  }
+
+  /** Reads words; returns undefined if the file is missing, replaced, too short or unreadable. */
+  async #read (file: KeyFile, from: number, count: number): Promise<Uint32Array | undefined> {
+    const { disk } = this.#options
+    const name = file.path + this.#extension
     try {
-      if ((from + count) * WORD_BYTES > this.#disk.sizeOf(name)) {
+      const fileBytes = disk.sizeOf(name)
+      if (!this.#isCurrent(file) || (from + count) * WORD_BYTES > fileBytes) {
         return undefined
       }
       const words = new Uint32Array(count)
-      const file = await this.#disk.open(name, 'read')
+      if (count === 0 || this.#copyFromMemory(file, fileBytes, from * WORD_BYTES, bytesOf(words))) {
+        return words
+      }
+      const opened = await disk.open(name, 'read')
       try {
-        await file.read(bytesOf(words), from * WORD_BYTES)
+        await opened.read(bytesOf(words), from * WORD_BYTES)
       } finally {
-        await file.close()
+        await opened.close()
       }
       return words
     } catch (err) {
@@ -172,28 +294,40 @@ export class KeyFiles {
     }
   }
 
-  async #each (hashes: Int32Array, call: (hash: number, ordinal: number) => void): Promise<void> {
-    for (let from = 0; from < hashes.length; from += SLICE_BLOCKS) {
-      for (let ordinal = from, to = Math.min(hashes.length, from + SLICE_BLOCKS); ordinal < to; ordinal++) {
-        if (hashes[ordinal] !== 0) {
-          call(hashes[ordinal]!, ordinal)
+  /** Fills `target` from a map of the file. Returns false if that would block the process until the disk answers. */
+  #copyFromMemory (file: KeyFile, fileBytes: number, from: number, target: Uint8Array): boolean {
+    const { disk, maps } = this.#options
+    if (disk.copies) {
+      return false
+    }
+    const map = maps.get(file, () => disk.map(file.path + this.#extension, 0, fileBytes))
+    const to = from + target.length
+    if (!disk.isInMemory(map.subarray(from - from % ALIGNMENT_BYTES, to))) {
+      return false
+    }
+    target.set(map.subarray(from, to))
+
+    return true
+  }
+
+  /** Passes all pairs to a function, and lets other work run in between. */
+  async #eachSlice (chunks: Iterable<Uint32Array>, call: (slice: Uint32Array) => void): Promise<void> {
+    let words = 0
+    for (const chunk of chunks) {
+      for (let from = 0; from < chunk.length; from += SLICE_WORDS) {
+        const slice = chunk.subarray(from, from + SLICE_WORDS)
+        call(slice)
+        words += slice.length
+        if (words >= SLICE_WORDS) {
+          words = 0
+          await nextTurn(this.#options.clock)
         }
       }
-      await nextTurn(this.#clock)
     }
   }
 }
 
-function* ordinalsIn (pairs: Uint32Array, hash: number, newestFirst: boolean): Generator<number, void, undefined> {
-  const step = newestFirst ? -2 : 2
-  for (let at = newestFirst ? pairs.length - 2 : 0; at >= 0 && at < pairs.length; at += step) {
-    if (pairs[at] === hash) {
-      yield pairs[at + 1]!
-    }
-  }
-}
-
-/** The checksum covers the segment's path, so that another segment's file counts as damaged. */
+/** The checksum covers the path, so that another segment's file counts as damaged. */
 function checksumOf (path: string, directory: Uint32Array): number {
   return crc32(directory, crc32(path))
 }

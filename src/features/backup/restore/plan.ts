@@ -316,9 +316,9 @@ async function stepOf (
   )
   const { recoveryKeys: named = [], settings: { retention, ...own } } = plan.cut.segment.descriptor
   // If the stream continues with more partitions, the recovery's seal marks the point at which they were added (their
-  // fence). The settings `keyIndex`, `placedKeys` and `compact` are then dropped. An admin must have turned them off
+  // fence). `keyIndex` and the settings that need it are then dropped. An admin must have turned them off
   // before adding the partitions, because a stream with a key index can't get more partitions.
-  const { keyIndex: _, placedKeys: __, compact: ___, ...plain } = own
+  const { keyIndex: _, placedKeys: __, compact: ___, indexedHeaders: ____, ...plain } = own
   const others = partitions > partitionCountOf(own) ? { ...plain, partitions } : own
   const isKept = retention == null || (keepAll && plan.needs === 'signing' && kindOf(name).backup === 'copy')
   const action = actionOf(candidate, plan)

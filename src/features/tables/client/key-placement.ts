@@ -27,9 +27,10 @@ export class KeyPlacement {
    * on placing keys as they like.
    */
   isAskedBy (change: ChangeableSettings): boolean {
-    const { keyIndex, compact = false, placedKeys } = Object(change) as ChangeableSettings
+    const { keyIndex, compact = false, indexedHeaders, placedKeys } = Object(change) as ChangeableSettings
     const { all, first } = this.#partitions
-    const isImplied = keyIndex ?? (compact !== false && first.settings.keyIndex !== true)
+    const needsIndex = compact !== false || (indexedHeaders?.length ?? 0) > 0
+    const isImplied = keyIndex ?? (needsIndex && first.settings.keyIndex !== true)
 
     return placedKeys ?? (isImplied && all.some(({ settings }) => settings.placedKeys !== true))
   }

@@ -1,5 +1,5 @@
 import { InvalidArgumentError } from '../../../base/errors.js'
-import { namedBySeal } from '../../../chain/index.js'
+import { namedBySeal, wholeNameOf } from '../../../chain/index.js'
 import { howToGet } from '../../../protocols/find/service.js'
 import { hasGrown } from '../../../cluster/state/partitions.js'
 import { changedSettings, hasData } from '../../../node/services/stream-changes.js'
@@ -49,6 +49,13 @@ export async function checkTableSettings (
       `${settings.name} can't get a key index, because it requires signatures, and has accepted records that a Kafka producer could replay. ${
         howToGet('--key-index', settings, false)
       }`
+    )
+  }
+  if ((change.indexedHeaders?.length ?? 0) > 0 && descriptor.compacted != null) {
+    throw new InvalidArgumentError(
+      `${settings.name} can't index headers, because it was compacted, and its survivors are only indexed by their keys. Copy it into a stream with the setting: catenary pipe ${
+        wholeNameOf(settings)
+      } NEW --name copy`
     )
   }
   if (settings.compact != null && descriptor.settings.compact == null) {

@@ -1,34 +1,28 @@
 /**
- * Decides conditional appends, which depend on the latest records of keys (`ifHeight` and `ifAbsent`).
+ * Decides conditional appends: `ifHeight`, `ifAbsent` and `ifNone`.
  *
  * The master checks the conditions in the same turn in which it gives the frame its height, so no other append can come
- * between. It looks for each key in its open segment, including uncommitted blocks. If the key isn't there, its latest
- * record is in an earlier segment, which can no longer change. The check itself can't wait for a disk or a search. If
- * it needs either, the append is refused internally, and is tried again once the answer is known.
+ * between. It looks for records in its open segment, including uncommitted blocks. Earlier segments can no longer
+ * change. The check itself can't wait for a disk or a search. If it needs either, the append is refused internally, and
+ * is tried again once the answer is known.
  */
 import { readableOf } from '../../../../actors/sealed/readable.js'
-import { BusyError, InvalidArgumentError } from '../../../../base/errors.js'
-import {
-  BlockCursor,
-  decodeRecord,
-  hashOfDigest,
-  keyOfRecord,
-  parseFrame,
-  sha256,
-  Survivor
-} from '../../../../chain/index.js'
+import { BusyError, KeyConflictError } from '../../../../base/errors.js'
+import { encodeFailedConditions } from '../../../../protocols/append/failed-conditions.js'
 import { checkKeyIndex } from '../../../../protocols/find/service.js'
 import { mayGetKeyIndex } from '../table-rules.js'
+import { indexedNamesOf } from './index-pairs.js'
+import { LatestChecks } from './latest-checks.js'
+import { OpenRecords } from './open-records.js'
+import { SelectorChecks } from './selector-checks.js'
 import type { KeyIndexObstacles } from '../table-rules.js'
-import { hasKeyDigest } from './record-key.js'
 import type { ShardManager } from '../../../../actors/lifecycle/shard-manager.js'
 import type { ShardCatalog } from '../../../../actors/ports.js'
 import type { JudgedAppend, SegmentOwner, ShardAppendResult } from '../../../../actors/shard/segment-owner.js'
-import type { Block, SegmentId } from '../../../../chain/index.js'
-import type { AppendRequest } from '../../../../protocols/append/service.js'
 import type { KeyConflict } from '../../../../replication/types.js'
 import type { KeyIndexer } from './key-indexer.js'
-import type { KeySearch } from './key-search.js'
+import type { ConditionOutcome, LatestChecksOptions } from './latest-checks.js'
+import type { SelectorChecksOptions } from './selector-checks.js'
 
 /**
  * The maximum number of attempts at one conditional append. An attempt fails if it needs something that isn't in
@@ -37,21 +31,11 @@ import type { KeySearch } from './key-search.js'
  */
 const ATTEMPTS_MAX = 16
 
-export interface KeyConditionsOptions {
+export interface KeyConditionsOptions extends SelectorChecksOptions {
   readonly keyIndexer: Pick<KeyIndexer, 'open'>
-  readonly keySearch: Pick<KeySearch, 'find'>
   readonly shards: Pick<ShardManager, 'tail' | 'owner'>
   readonly heads: KeyIndexObstacles['heads']
-  readonly catalog: Pick<ShardCatalog, 'dueErasures'> & KeyIndexObstacles['catalog']
-}
-
-type Latest = Pick<Block, 'height' | 'data'> | undefined
-
-interface Condition extends Pick<KeyConflict, 'expected' | 'index'> {
-  /** the SHA-256 of the key */
-  readonly key: Uint8Array
-  /** the key's latest record before the segment `before`; set once the earlier segments have been searched */
-  earlier?: { readonly before: SegmentId, readonly latest: Latest }
+  readonly catalog: Pick<ShardCatalog, 'dueErasures'> & KeyIndexObstacles['catalog'] & LatestChecksOptions['catalog']
 }
 
 export class KeyConditions {
@@ -62,20 +46,15 @@ export class KeyConditions {
   }
 
   /**
-   * Appends a frame if the latest records of its keys are as the request expects.
+   * Appends a frame if all its conditions hold.
    *
-   * @throws {KeyConflictError} if they aren't; {@link InvalidArgumentError} {@link BusyError}; and what
-   * `SegmentOwner.append` throws
+   * @throws {KeyConflictError} with the errors of all conditions that don't; {@link InvalidArgumentError}
+   * {@link BusyError}; and what `SegmentOwner.append` throws
    */
   async append (first: SegmentOwner, request: JudgedAppend): Promise<ShardAppendResult> {
     const { stream } = request
     checkKeyIndex(first.descriptor.settings, () => mayGetKeyIndex(this.#options, stream))
-    const conditions = conditionsOf(request)
-    const searchBefore = async ({ segment, descriptor }: SegmentOwner, condition: Condition): Promise<void> => {
-      const range = { from: 0, to: descriptor.baseHeight, limit: 1, newestFirst: true, isForwarded: false }
-      const { records: [found] } = await this.#options.keySearch.find({ stream, key: condition.key, ...range })
-      condition.earlier = { before: segment, latest: found && new Survivor(found.survivor, found.height) }
-    }
+    const checks = [new LatestChecks(request, this.#options), new SelectorChecks(request, this.#options)]
 
     for (let owner = first, attempt = 1;; attempt++) {
       let waiting: Promise<unknown> | undefined
@@ -86,17 +65,13 @@ export class KeyConditions {
         if (conflict != null) {
           return conflict
         }
-        const latest = conditions.map(one =>
-          this.#latestIn(judging, one.key) ??
-            (one.earlier?.before === judging.segment ? one.earlier.latest : searchBefore(judging, one))
-        )
-        const lookups = latest.filter(one => one instanceof Promise)
+        const { failed, lookups } = this.#check(judging, checks)
         if (lookups.length > 0) {
           waiting = Promise.all(lookups)
           waiting.catch(() => {/* awaited below */})
-          throw new BusyError(`The latest record of a key in ${stream} is still being looked up`)
+          throw new BusyError(`The records that a condition in ${stream} depends on are still being looked up`)
         }
-        return conditions.map((one, at) => conflictOf(one, latest[at] as Latest)).find(conflict => conflict != null)
+        return failed.size === 0 ? undefined : refusalFor(request, failed)
       }
       try {
         return await owner.append({ ...request, judge })
@@ -110,65 +85,53 @@ export class KeyConditions {
     }
   }
 
-  /**
-   * Returns the latest record of a key in an open segment. If something has to be loaded first, it returns a promise
-   * instead, after which the caller asks again.
-   */
-  #latestIn (owner: SegmentOwner, key: Uint8Array): Latest | Promise<void> {
+  #check (owner: SegmentOwner, checks: ReadonlyArray<LatestChecks | SelectorChecks>): ConditionOutcome {
     const { keyIndexer: { open }, catalog } = this.#options
-    const { store, read } = readableOf(owner, catalog)
-    const extending = open.extend(owner, store.end)
-    if (extending != null) {
-      return this.#extended(owner, extending)
+    const outcome: ConditionOutcome = { failed: new Map(), lookups: [] }
+    const seek = open.reach(owner, indexedNamesOf(owner.descriptor.settings), owner.store.end)
+    if (seek instanceof Promise) {
+      outcome.lookups.push(this.#extended(owner, seek))
+      return outcome
     }
-    for (const height of open.heightsOf(owner, hashOfDigest(key))) {
-      const loading = store.load(height, store.end, 1)
-      if (loading != null) {
-        return loading
+    const records = new OpenRecords(readableOf(owner, catalog), seek)
+    try {
+      for (const one of checks) {
+        one.check(owner, records, outcome)
       }
-      const cursor = new BlockCursor(parseFrame(read(height, store.end, 1)[0]!))
-      while (cursor.next() && cursor.height < height) {
-        // The cursor only has to advance to the block.
-      }
-      if (!cursor.isErased && hasKeyDigest(cursor.data, key, owner.descriptor.settings)) {
-        return { height, data: cursor.data }
-      }
+    } catch (err) {
+      Promise.all(outcome.lookups).catch(() => {/* the append fails with the first error */})
+      throw err
     }
 
-    return undefined
+    return outcome
   }
 
   /** Resolves once the index of an open segment has reached the end that the segment has now. */
   async #extended (owner: SegmentOwner, started: Promise<void>): Promise<void> {
+    const { shards, keyIndexer: { open } } = this.#options
     const { end } = owner.store
-    for (let extending: Promise<void> | undefined = started; extending != null;) {
+    for (let extending: unknown = started; extending instanceof Promise;) {
       await extending
-      const isMaster = this.#options.shards.owner(owner.segment) === owner && owner.role === 'master'
-      extending = isMaster ? this.#options.keyIndexer.open.extend(owner, end) : undefined
+      const isMaster = shards.owner(owner.segment) === owner && owner.role === 'master'
+      extending = isMaster ? open.reach(owner, indexedNamesOf(owner.descriptor.settings), end) : undefined
     }
   }
 }
 
-/** @throws {InvalidArgumentError} unless each condition names a record with a key */
-function conditionsOf ({ frame, expectKey }: AppendRequest): Condition[] {
-  const records = [...frame.data()]
-  const onlyHeight = typeof expectKey === 'number' ? expectKey : undefined
-  const given = typeof expectKey === 'object' ? expectKey : [{ index: undefined, height: onlyHeight }]
+/**
+ * Returns the refusal of a frame. An invalid condition is a refusal too, and no exception: the shard first checks that
+ * the frame isn't a repeat of one that was written, and that this node is still master.
+ */
+function refusalFor ({ expectKey }: JudgedAppend, failed: ConditionOutcome['failed']): KeyConflict {
+  const [index, first] = failed.entries().next().value!
+  // Clients of version 0.3.0 only read these fields, which describe the first conflict.
+  const ofKey = first instanceof KeyConflictError ? first : undefined
 
-  return given.map(({ index, height }) => {
-    const record = index == null && records.length > 1 ? undefined : records[index ?? 0]
-    const name = record && keyOfRecord(record)
-    if (name == null) {
-      throw new InvalidArgumentError('A condition with ifHeight or ifAbsent needs exactly one record, with a key')
-    }
-    return { key: sha256(name), expected: height, index }
-  })
-}
-
-function conflictOf ({ expected, index }: Condition, latest: Latest): KeyConflict | undefined {
-  const height = latest == null || decodeRecord(latest.data).value == null ? undefined : latest.height
-
-  const isMet = expected == null ? height == null : expected === latest?.height
-
-  return isMet ? undefined : { reason: 'keyConflict', height, expected, index }
+  return {
+    reason: 'keyConflict',
+    expected: ofKey?.expected,
+    height: ofKey?.height,
+    index: typeof expectKey === 'object' ? index : undefined,
+    failed: encodeFailedConditions(failed)
+  }
 }

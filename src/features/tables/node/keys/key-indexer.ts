@@ -1,4 +1,8 @@
-/** Builds the key indexes of this node's segments: in the background, or immediately for a search that needs one. */
+/**
+ * Builds the key indexes of this node's segments: in the background, or immediately for a search that needs one. It
+ * builds their summaries only in the background.
+ */
+import { crc32 } from 'node:zlib'
 import PQueue from 'p-queue'
 import { Job } from '../../../../actors/runtime/job.js'
 import { nextTurn } from '../../../../base/clock.js'
@@ -6,7 +10,9 @@ import { BusyError, CorruptSegmentError } from '../../../../base/errors.js'
 import { withDeadline } from '../../../../base/deadline.js'
 import { framesOf, verifyFrame } from '../../../../chain/index.js'
 import { OpenKeys } from './open-keys.js'
-import { keyHashesOf } from './record-key.js'
+import { indexedNamesOf, indexPairsOf } from './index-pairs.js'
+import { SELECTORS_LEVEL } from '../../../../chain/selector.js'
+import { SUMMARY_SEGMENTS } from '../../../../storage/segments/key-summaries.js'
 import { SegmentFilter } from '../../../../actors/sealed/segment-filter.js'
 import type { SegmentFilterEvents } from '../../../../actors/sealed/segment-filter.js'
 import type { Scrubber } from '../../../../actors/sealed/scrubber.js'
@@ -17,7 +23,10 @@ import type { Clock } from '../../../../base/clock.js'
 import type { Events } from '../../../../base/events.js'
 import type { Logger } from '../../../../base/log.js'
 import type { SegmentId, StreamId } from '../../../../chain/index.js'
-import type { Storage } from '../../../../storage/segment-store.js'
+import type { KeySummary, Storage } from '../../../../storage/segment-store.js'
+import type { KeyBuckets } from '../../../../storage/segments/key-files.js'
+import type { HashedSelector } from './candidates.js'
+import type { IndexedNames } from './index-pairs.js'
 
 const LOOK_EVERY_MS = 30_000
 /** bytes of frames that are indexed in one turn of the event loop */
@@ -30,9 +39,20 @@ const IN_USE_MS = 10 * 60_000
 const RETRY_AFTER_MS = 200
 
 export interface KeyIndexerOptions {
-  readonly storage: Pick<Storage, 'fileBytes' | 'roomBytes' | 'hasKeys' | 'keyIndexesLost' | 'indexKeys' | 'searchKeys'>
+  readonly storage: Pick<
+    Storage,
+    | 'fileBytes'
+    | 'roomBytes'
+    | 'hasKeys'
+    | 'keyIndexesLost'
+    | 'indexKeys'
+    | 'searchKeys'
+    | 'summarizeKeys'
+    | 'searchSummary'
+  >
+  readonly catalog: { readonly level: number }
   readonly shards: Pick<ShardManager, 'readable'>
-  readonly segments: Pick<SegmentList, 'streams' | 'get' | 'getKept' | 'newest' | 'of'>
+  readonly segments: Pick<SegmentList, 'streams' | 'get' | 'getKept' | 'newest' | 'of' | 'numbered' | 'firstKept'>
   readonly sealedSegments: Pick<SealedSegments, 'serves'>
   readonly scrubber: Pick<Scrubber, 'reportDamage'>
   readonly events: Events<SegmentFilterEvents & Pick<ShardManagerEvents, 'segment:held'>>
@@ -60,8 +80,8 @@ export class KeyIndexer extends Job {
       events: options.events,
       of: stream => options.segments.of(stream),
       get: segment => options.segments.getKept(segment),
-      matches: ({ segment }) => options.sealedSegments.serves(segment) && !options.storage.hasKeys(segment),
-      inputsOf: () => [options.storage.keyIndexesLost]
+      matches: listed => this.#lacksIndex(listed),
+      inputsOf: stream => [options.storage.keyIndexesLost, this.#namesOf(stream).tag]
     })
     this.open = new OpenKeys(options.clock)
     options.events.on('segment:held', ({ segment }) => {
@@ -86,32 +106,52 @@ export class KeyIndexer extends Job {
   }
 
   /**
-   * Returns the blocks of a sealed segment whose keys have this hash, as their ordinals (positions) in the segment.
+   * Returns the buckets of a sealed segment's index that a selector needs.
    *
    * @param untilMs - until when to wait for the segment's index, by the monotonic clock. Building continues after that
    * @throws {BusyError} if that takes longer; {@link CorruptSegmentError} {@link StorageError}
    */
-  async search (segment: SegmentId, hash: number, newestFirst: boolean, untilMs: number): Promise<Iterable<number>> {
+  async search (
+    listed: ListedSegment,
+    { hashes, hasHeaders }: HashedSelector,
+    names: IndexedNames,
+    untilMs: number
+  ): Promise<KeyBuckets> {
     const { storage, clock } = this.#options
+    const { segment } = listed
+    // Every index has the keys, so a search for keys doesn't wait after a change of the indexed headers.
+    const tag = hasHeaders ? names.tag : undefined
     const late = (): Error => new BusyError(`The keys of segment ${segment} are being indexed`, RETRY_AFTER_MS)
-    const indexed = await storage.searchKeys(segment, hash, newestFirst)
+    const indexed = await storage.searchKeys(segment, tag, hashes)
     if (indexed != null) {
       return indexed
     }
     const building = this.#once(segment, async () => {
       await this.#queue.add(async () => {
-        await this.#build(segment)
+        await this.#build(listed)
       })
     })
     await withDeadline(clock, Math.max(1, untilMs - clock.nowMs()), { late }, async () => {
       await building
     })
-    const built = await storage.searchKeys(segment, hash, newestFirst)
+    const built = await storage.searchKeys(segment, tag, hashes)
     if (built == null) {
-      throw late() // An erasure has removed the new index again.
+      throw late() // An erasure has removed the new index again, or the indexed headers have changed.
     }
 
     return built
+  }
+
+  /** Like `search`, for the summary that begins at the segment number `first`. Returns undefined if there is none. */
+  async searchSummary (
+    stream: StreamId,
+    first: number,
+    hashes: readonly number[],
+    names: IndexedNames
+  ): Promise<KeyBuckets | undefined> {
+    const summary = this.#summaryAt(stream, first, names)
+
+    return summary && await this.#options.storage.searchSummary(summary, hashes)
   }
 
   override async stop (): Promise<void> {
@@ -120,27 +160,77 @@ export class KeyIndexer extends Job {
   }
 
   protected async run (signal: AbortSignal): Promise<void> {
-    const { segments, sealedSegments, storage, clock, log } = this.#options
+    const { segments, storage, catalog, clock, log } = this.#options
     this.open.dropIdle()
     for (const [stream, searchedMs] of this.#searchedMs) {
       if (clock.nowMs() - searchedMs >= IN_USE_MS) {
         this.#searchedMs.delete(stream)
       }
     }
-    const missing = [...segments.streams].filter(stream => this.#isIndexed(stream))
-      .flatMap(stream => this.#unindexed.find(stream).toReversed())
-    for (const { segment } of missing) {
+    const streams = [...segments.streams].filter(stream => this.#isIndexed(stream))
+    for (const listed of streams.flatMap(stream => this.#unindexed.find(stream).toReversed())) {
+      const { segment } = listed
       // An index may have been deleted to make room for a segment. So the job only builds indexes while the disk has
       // room. A search builds the index that it needs in any case.
       const hasRoom = storage.roomBytes >= (storage.fileBytes(segment) ?? 0)
-      if (!signal.aborted && hasRoom && sealedSegments.serves(segment) && !storage.hasKeys(segment)) {
+      if (!signal.aborted && hasRoom && this.#lacksIndex(listed)) {
         await this.#once(segment, async () => {
-          await this.#build(segment)
+          await this.#build(listed)
         }).catch((err: unknown) => {
           log('could not index the keys of segment %s, will retry: %e', segment, err)
         })
       }
     }
+    // Below this level, a node may return to a version that would leave a summary behind in an erasure.
+    if (catalog.level >= SELECTORS_LEVEL) {
+      for (const stream of streams) {
+        await this.#summarize(stream, signal).catch((err: unknown) => {
+          log('could not summarize the key indexes of stream %s, will retry: %e', stream, err)
+        })
+      }
+    }
+  }
+
+  /**
+   * Builds a stream's missing summaries. It leaves out the one whose segments are partly trimmed, because a retention
+   * would remove that summary again with each further segment.
+   */
+  async #summarize (stream: StreamId, signal: AbortSignal): Promise<void> {
+    const { segments, sealedSegments, storage } = this.#options
+    const from = Math.ceil((segments.firstKept(stream)?.number ?? 0) / SUMMARY_SEGMENTS) * SUMMARY_SEGMENTS
+    const to = segments.newest(stream)?.number ?? 0
+    for (let first = from; first + SUMMARY_SEGMENTS <= to && !signal.aborted; first += SUMMARY_SEGMENTS) {
+      const names = this.#namesOf(stream)
+      const summary = this.#summaryAt(stream, first, names)
+      if (summary != null && await storage.searchSummary(summary, []) == null) {
+        const held = Array.from({ length: SUMMARY_SEGMENTS }, (_, ordinal) => {
+          const segment = segments.numbered(stream, first + ordinal)?.segment
+          return segment != null && sealedSegments.serves(segment) ? segment : undefined
+        })
+        await storage.summarizeKeys(summary, held, names.tag)
+      }
+    }
+  }
+
+  /**
+   * Describes a summary; returns undefined until all its segments are sealed. Its tag covers the next segment's id,
+   * which is the hash of their last block, because a recovery gives the numbers of lost segments to new ones.
+   */
+  #summaryAt (stream: StreamId, first: number, names: IndexedNames): KeySummary | undefined {
+    const next = this.#options.segments.numbered(stream, first + SUMMARY_SEGMENTS)
+
+    return next && { stream, first, tag: crc32(next.segment, names.tag) }
+  }
+
+  /** A stream's newest settings decide which headers are indexed in all its segments. */
+  #namesOf (stream: StreamId): IndexedNames {
+    return indexedNamesOf(this.#options.segments.newest(stream)?.settings)
+  }
+
+  #lacksIndex ({ stream, segment }: ListedSegment): boolean {
+    const { sealedSegments, storage } = this.#options
+
+    return sealedSegments.serves(segment) && !storage.hasKeys(segment, this.#namesOf(stream).tag)
   }
 
   /**
@@ -160,9 +250,10 @@ export class KeyIndexer extends Job {
     await building
   }
 
-  async #build (segment: SegmentId): Promise<void> {
+  async #build ({ stream, segment }: ListedSegment): Promise<void> {
+    const names = this.#namesOf(stream)
     try {
-      await this.#options.storage.indexKeys(segment, async () => await this.#hashesOf(segment))
+      await this.#options.storage.indexKeys(segment, names.tag, async () => await this.#pairsOf(segment, names))
     } catch (err) {
       if (err instanceof CorruptSegmentError) {
         this.#options.scrubber.reportDamage(segment)
@@ -172,14 +263,14 @@ export class KeyIndexer extends Job {
   }
 
   /**
-   * Returns the key hash of each block of a segment. It verifies the frames, because an index of damaged keys would
-   * hide records.
+   * Returns the pairs of a segment's index, in chunks. It verifies the frames, because an index of damaged keys
+   * would hide records.
    */
-  async #hashesOf (segment: SegmentId): Promise<Int32Array> {
+  async #pairsOf (segment: SegmentId, names: IndexedNames): Promise<Uint32Array[]> {
     const { shards, clock } = this.#options
-    const { store: { header: { stream, descriptor: { baseHeight, settings } }, end } } = await shards.readable(segment)
-    const hashes = new Int32Array(end - baseHeight)
-    for (let next = baseHeight; next < end;) {
+    const { store: { header: { stream, descriptor }, end } } = await shards.readable(segment)
+    const chunks: Uint32Array[] = []
+    for (let next = descriptor.baseHeight; next < end;) {
       this.signal.throwIfAborted()
       const { store, read } = await shards.readable(segment)
       const loading = store.load(next, end, SLICE_BYTES)
@@ -187,16 +278,17 @@ export class KeyIndexer extends Job {
         await loading
         continue
       }
-      for (const frame of read(next, end, SLICE_BYTES).flatMap(piece => [...framesOf(piece)])) {
+      const frames = read(next, end, SLICE_BYTES).flatMap(piece => [...framesOf(piece)])
+      for (const frame of frames) {
         if (frame.height !== next || !verifyFrame(frame)) {
           throw new CorruptSegmentError(`segment ${segment}`, `the frame at height ${next} is damaged`, 0)
         }
-        hashes.set(keyHashesOf(frame, settings), next - baseHeight)
         next = frame.end
       }
+      chunks.push(indexPairsOf(frames, descriptor, names))
       await (this.#searchedMs.has(stream) ? nextTurn(clock) : clock.delay(PAUSE_MS, this.signal))
     }
 
-    return hashes
+    return chunks
   }
 }

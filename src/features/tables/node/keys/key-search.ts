@@ -1,27 +1,38 @@
 /**
- * Searches a stream's segments for a key. Segments on this node are searched by their indexes. For other segments, it
- * asks the nodes that hold them.
+ * Searches a stream's segments for the records that match a selector. Segments on this node are searched by their
+ * summaries and indexes. For other segments, it asks the nodes that hold them.
  */
+import { LRUCache } from 'lru-cache'
 import { nextTurn } from '../../../../base/clock.js'
 import { withTimeout } from '../../../../base/deadline.js'
-import { BusyError, CorruptSegmentError, TrimmedError, UnknownSegmentError } from '../../../../base/errors.js'
+import {
+  BusyError,
+  CorruptSegmentError,
+  InvalidArgumentError,
+  TrimmedError,
+  UnknownSegmentError
+} from '../../../../base/errors.js'
 import { lruCache } from '../../../../base/lru-cache.js'
 import {
   BlockCursor,
   bytesEqual,
   encodeSurvivor,
-  hashOfDigest,
   idToHash,
   parseFrame,
   Survivor,
   survivorProducerOf,
   toHex,
-  verifyFrameWithHashes
+  verifyFrameWithHashes,
+  wholeNameOf
 } from '../../../../chain/index.js'
 import { FOUND_MAX } from '../../../../chain/pb/options.pb.js'
 import { GenerationReader } from '../../../../client/read/generation-reader.js'
-import { fingerprintOf } from '../../../../protocols/find/service.js'
-import { hasKeyDigest } from './record-key.js'
+import { fingerprintOf, whyNotIndexed } from '../../../../protocols/find/service.js'
+import { matches, RecordTerms } from '../../../../chain/selector.js'
+import { SUMMARY_SEGMENTS } from '../../../../storage/segments/key-summaries.js'
+import { candidatesOf, hashSelector, seekInBuckets, STILL_SEARCHING } from './candidates.js'
+import { indexedNamesOf, indexedRecordAt } from './index-pairs.js'
+import { fieldsOfSelector } from './request-selectors.js'
 import { listedOf } from '../../../../actors/sealed/segment-list.js'
 import { FIND } from '../../../../protocols/find/calls.js'
 import { TransferAwareClock } from '../../../../base/slow-transfers.js'
@@ -34,6 +45,9 @@ import type { Members } from '../../../../base/members.js'
 import type { Descriptor, Frame, Height, SegmentId, Settings, StreamId } from '../../../../chain/index.js'
 import type { CoreClient } from '../../../../client/core-client.js'
 import type { FindAnswer, FoundRecord } from '../../../../protocols/find/service.js'
+import type { Selector } from '../../../../chain/selector.js'
+import type { HashedSelector, SeekOrdinal } from './candidates.js'
+import type { IndexedNames } from './index-pairs.js'
 import type { KeyIndexer } from './key-indexer.js'
 
 /** an answer takes no further record once it has this many bytes */
@@ -46,8 +60,9 @@ const WAIT_MS = 2_000
 const FORWARD_TIMEOUT_MS = 3_000
 /** a search lets other work run after this time, in ms */
 const SLICE_MS = 5
-/** how many verified frames have their block hashes cached. The hashes of one frame take at most 512 KiB */
-const HASHED_FRAMES = 32
+/** memory for the block hashes of verified frames, and the estimated memory of an entry besides its hashes */
+const HASHED_BYTES = 16 * 1024 * 1024
+const HASHED_ENTRY_BYTES = 512
 /** how many segments are cached that this node had to look up in their stream's seals, because it didn't know them */
 const UNLISTED_MAX = 65_536
 /**
@@ -61,7 +76,7 @@ const ATTEMPTS_MAX = 3
 
 export interface KeySearchOptions {
   readonly self: string
-  readonly keyIndexer: Pick<KeyIndexer, 'open' | 'search' | 'noteSearch'>
+  readonly keyIndexer: Pick<KeyIndexer, 'open' | 'search' | 'searchSummary' | 'noteSearch'>
   readonly shards: Pick<ShardManager, 'owner' | 'readable'>
   readonly segments: Pick<SegmentList, 'numbered' | 'of' | 'newest' | 'firstKept' | 'holdersOf'>
   readonly sealedSegments: Pick<SealedSegments, 'serves'>
@@ -75,14 +90,20 @@ export interface KeySearchOptions {
 /** What to search for. The heights in `[from, to)` must be committed. */
 export interface Query {
   readonly stream: StreamId
-  /** the key's SHA-256 */
-  readonly key: Uint8Array
+  readonly selector: Selector
   readonly from: Height
   readonly to: Height
   readonly limit: number
   readonly newestFirst: boolean
   /** true if another node has sent the query. Such a query is never forwarded again */
   readonly isForwarded: boolean
+}
+
+/** A query, with what its search needs for each index. */
+interface PreparedQuery extends Query {
+  readonly names: IndexedNames
+  readonly forIndexes: HashedSelector
+  readonly forSummaries: HashedSelector
 }
 
 /** The records that a search has found so far, and its limits. */
@@ -152,7 +173,10 @@ export class KeySearch {
   /** what is known of each generation (the survivors of one compaction), by the hash of its manifest */
   readonly #generations = lruCache<string, Promise<Generation>>(GENERATIONS_MAX)
   /** the block hashes of recently verified frames, by segment and height */
-  readonly #hashed = lruCache<string, Pick<Frame, 'prefixes' | 'hashes'>>(HASHED_FRAMES)
+  readonly #hashed = new LRUCache<string, Pick<Frame, 'prefixes' | 'hashes'>>({
+    maxSize: HASHED_BYTES,
+    sizeCalculation: ({ prefixes, hashes }) => prefixes!.byteLength + hashes!.length + HASHED_ENTRY_BYTES
+  })
   /** the segments that this node had to look up in their stream's seals, by stream, recovery and number */
   readonly #unlisted = lruCache<string, ListedSegment>(UNLISTED_MAX)
 
@@ -161,24 +185,29 @@ export class KeySearch {
   }
 
   /**
-   * Returns the records of a key. The result depends only on the query, the erasures, and what is trimmed or compacted.
+   * Returns the matching records. The result depends only on the query, the erasures, and what is trimmed or compacted.
    *
    * @throws {BusyError} while indexes are built, if the holders of a segment don't agree, or if the stream is compacted
    * again and again meanwhile
+   * @throws {InvalidArgumentError} if the stream's indexes can't serve the selector
    * @throws {CorruptSegmentError} {@link UnknownSegmentError}
    */
-  async find (query: Query): Promise<Pick<FindAnswer, 'records' | 'hasMore' | 'horizon'>> {
+  async find (given: Query): Promise<Pick<FindAnswer, 'records' | 'hasMore' | 'horizon'>> {
     const { segments, clock } = this.#options
-    const { stream, from, newestFirst, isForwarded } = query
+    const { stream, from, newestFirst, isForwarded } = given
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
       const newest = segments.newest(stream)
       const kept = segments.firstKept(stream)
       if (newest == null) {
         throw new UnknownSegmentError(`of stream ${stream}`)
       }
+      const query = prepare(given, newest)
       const results = new Results(query.limit, clock)
       const horizon = kept?.height ?? 0
       const hasGeneration = newest.compacted != null && from < horizon && !isForwarded
+      if (hasGeneration) {
+        checkOnlyKeys(query.selector, newest.settings)
+      }
       const steps = [
         async () => await this.#inSegments(query, { first: kept?.number ?? 0, last: newest.number }, results),
         ...hasGeneration ? [async () => await this.#inGeneration(query, newest, results)] : []
@@ -207,23 +236,32 @@ export class KeySearch {
   }
 
   /**
-   * Adds the key's record from the compacted part of the stream to the results. That part has at most one record for
-   * each key. Each survivor is stored as the data of a block in the companion, so the companion's segments are
-   * searched.
+   * Adds the keys' records from the compacted part of the stream to the results. That part has at most one record for
+   * each key. Each survivor is stored as the data of a block in the companion, in the order of the records' heights, so
+   * the companion's segments are searched.
    */
-  async #inGeneration (query: Query, descriptor: Descriptor, results: Results): Promise<void> {
-    const { companion: stream, planHeight, manifestHeight: to } = descriptor.compacted!
+  async #inGeneration (query: PreparedQuery, descriptor: Descriptor, results: Results): Promise<void> {
+    const { companion: stream, planHeight, manifestHeight } = descriptor.compacted!
     const { producer, numbers } = await this.#generationOf(query.stream, descriptor)
-    for (let from = planHeight + 1; from < to;) {
+    let from = planHeight + 1
+    let to = manifestHeight
+    while (from < to && results.left > 0) {
       const page = new Results(FOUND_MAX, this.#options.clock, results.untilMs)
-      await this.#inSegments({ ...query, stream, from, to, newestFirst: false }, numbers, page)
+      await this.#inSegments({ ...query, stream, from, to }, numbers, page)
       for (const found of page.records) {
         const { producer: own, sequence, data } = new Survivor(found.survivor, found.height)
         if (bytesEqual(own, producer) && sequence > query.from && sequence <= query.to) {
           results.add([{ height: sequence - 1, survivor: data }])
         }
       }
-      from = page.left > 0 ? to : page.records.at(-1)!.height + 1
+      if (page.left > 0) {
+        return
+      }
+      if (query.newestFirst) {
+        to = page.records.at(-1)!.height
+      } else {
+        from = page.records.at(-1)!.height + 1
+      }
     }
   }
 
@@ -251,7 +289,7 @@ export class KeySearch {
     })
   }
 
-  async #inSegments (query: Query, numbers: Numbers, results: Results): Promise<void> {
+  async #inSegments (query: PreparedQuery, numbers: Numbers, results: Results): Promise<void> {
     const { shards, sealedSegments, keyIndexer } = this.#options
     keyIndexer.noteSearch(query.stream)
     let remote: RemoteRange | undefined
@@ -262,13 +300,15 @@ export class KeySearch {
       }
     }
 
-    for await (const { listed, from, to } of this.#segmentsOf(query, numbers)) {
+    for await (const { listed, from, to } of this.#segmentsOf(query, numbers, results)) {
       const owner = shards.owner(listed.segment)
       const isHere = owner == null
         ? sealedSegments.serves(listed.segment)
         : owner.certificate != null || owner.commitEnd >= to
       const holders = isHere ? [] : this.#holdersOf(listed, query)
-      if (isHere || holders.join(';') !== remote?.holders.join(';')) {
+      // The holders may lack the segments in between, which a summary has ruled out.
+      const isAdjacent = from === remote?.to || to === remote?.from
+      if (isHere || !isAdjacent || holders.join(';') !== remote?.holders.join(';')) {
         await askHolders()
       }
       if (!isHere) {
@@ -285,38 +325,67 @@ export class KeySearch {
   }
 
   /**
-   * Yields the untrimmed segments that a query covers, in the query's order. Each comes with the part of the query's
-   * range of heights that lies in it.
+   * Yields the untrimmed segments that may have records of a query, in the query's order. Each comes with the part of
+   * the query's range of heights that lies in it.
    */
   async *#segmentsOf (
-    { stream, from, to, newestFirst }: Query,
-    { first, last }: Numbers
+    query: PreparedQuery,
+    numbers: Numbers,
+    results: Results
   ): AsyncGenerator<{ readonly listed: ListedSegment, readonly from: Height, readonly to: Height }, void, undefined> {
-    const at = async (number: number): Promise<ListedSegment> => await this.#listed(stream, number)
-    const start = newestFirst ? to - 1 : from
-    // A binary search finds the segment that contains `start`. Its first probe checks the segment at which the query's
-    // order begins (the newest or the oldest), which is usually the answer.
-    let low = first
-    let high = last
+    const { stream, from, to, newestFirst } = query
     if (from >= to) {
       return
     }
-    for (let probe = newestFirst ? last : first + 1; low < high; probe = (low + high + 1) >>> 1) {
-      if ((await at(probe)).baseHeight <= start) {
+    const first = await this.#numberWith(stream, from, numbers, numbers.first + 1)
+    const last = await this.#numberWith(stream, to - 1, numbers, numbers.last)
+    const start = newestFirst ? last : first
+    const step = newestFirst ? -SUMMARY_SEGMENTS : SUMMARY_SEGMENTS
+
+    for (let base = start - start % SUMMARY_SEGMENTS; base + SUMMARY_SEGMENTS > first && base <= last; base += step) {
+      for (const number of await this.#numbersBySummary(query, base, { first, last })) {
+        const listed = await this.#listed(stream, number)
+        const end = number === last ? to : (await this.#listed(stream, number + 1)).baseHeight
+        if (listed.baseHeight < to) {
+          yield { listed, from: Math.max(from, listed.baseHeight), to: end }
+        }
+      }
+      await results.yield()
+    }
+  }
+
+  /**
+   * Finds the segment that contains a height by a binary search, and returns its number.
+   *
+   * @param probe - the number to check first. Most queries begin in the oldest segment, and end in the newest
+   */
+  async #numberWith (stream: StreamId, height: Height, { first, last }: Numbers, probe: number): Promise<number> {
+    let low = first
+    let high = last
+    for (; low < high; probe = (low + high + 1) >>> 1) {
+      if ((await this.#listed(stream, probe)).baseHeight <= height) {
         low = probe
       } else {
         high = probe - 1
       }
     }
 
-    for (let number = low; number >= first && number <= last; number += newestFirst ? -1 : 1) {
-      const listed = await at(number)
-      const end = number === last ? to : (await at(number + 1)).baseHeight
-      if (listed.baseHeight >= to || end <= from) {
-        return
-      }
-      yield { listed, from: Math.max(from, listed.baseHeight), to: Math.min(to, end) }
+    return low
+  }
+
+  /** Returns the numbers that the summary at `base` doesn't rule out, in the query's order. */
+  async #numbersBySummary (query: PreparedQuery, base: number, { first, last }: Numbers): Promise<number[]> {
+    const { stream, forSummaries, names, newestFirst } = query
+    const from = Math.max(0, first - base)
+    const to = Math.min(SUMMARY_SEGMENTS, last + 1 - base)
+    const buckets = await this.#options.keyIndexer.searchSummary(stream, base, forSummaries.hashes, names)
+    if (buckets == null) {
+      return Array.from({ length: to - from }, (_, index) => base + (newestFirst ? to - 1 - index : from + index))
     }
+
+    return [...candidatesOf(forSummaries, seekInBuckets(buckets), { from, to, newestFirst })]
+      .filter(ordinal => ordinal !== STILL_SEARCHING)
+      .map(ordinal => base + ordinal)
   }
 
   /**
@@ -343,28 +412,34 @@ export class KeySearch {
     return proven
   }
 
-  async #inSegment ({ segment, baseHeight }: ListedSegment, query: Query, results: Results): Promise<void> {
-    const { from, to, newestFirst } = query
-    const heights = (await this.#candidates(segment, baseHeight, query, results))[Symbol.iterator]()
-    const nextHeight = (): Height | undefined => {
-      for (let next = heights.next(); next.done !== true; next = heights.next()) {
-        if (next.value >= from && next.value < to) {
-          return next.value
-        }
-      }
-      return undefined
+  async #inSegment (listed: ListedSegment, query: PreparedQuery, results: Results): Promise<void> {
+    const { segment, baseHeight } = listed
+    const { selector, forIndexes, from, newestFirst } = query
+    let { to } = query
+    if (selector.some(clause => clause.length === 0)) {
+      // Every height is a candidate, but those in the gap after a recovery have no blocks.
+      const { sealed, commitEnd } = await this.#options.shards.readable(segment)
+      to = sealed ? Math.min(to, commitEnd) : to
     }
+    const range = { from: from - baseHeight, to: to - baseHeight, newestFirst }
+    const ordinals = candidatesOf(forIndexes, await this.#indexOf(listed, query, results), range)
 
     try {
-      for (let height = nextHeight(); height != null && results.left > 0;) {
-        const { frame, settings } = await this.#frameWith(segment, height)
-        const wanted = new Set<Height>()
-        for (; height != null && height >= frame.height && height < frame.end && wanted.size < results.left;) {
-          wanted.add(height)
-          height = nextHeight()
+      for (let ordinal = ordinals.next().value; ordinal != null && results.left > 0;) {
+        if (ordinal === STILL_SEARCHING) {
+          ordinal = ordinals.next().value
+        } else {
+          const { frame, settings } = await this.#frameWith(segment, baseHeight + ordinal)
+          const isInFrame = (height: Height): boolean => height >= frame.height && height < frame.end
+          const wanted = new Set<Height>()
+          while (ordinal != null && isInFrame(baseHeight + ordinal) && wanted.size < results.left) {
+            wanted.add(baseHeight + ordinal)
+            ordinal = ordinals.next().value
+          }
+          this.#verify(segment, frame)
+          const found = recordsIn(frame, wanted, selector, { segment, settings })
+          results.add(newestFirst ? found.reverse() : found)
         }
-        const found = this.#recordsIn(segment, frame, wanted, data => hasKeyDigest(data, query.key, settings))
-        results.add(newestFirst ? found.reverse() : found)
         await results.yield()
       }
     } catch (err) {
@@ -375,25 +450,22 @@ export class KeySearch {
     }
   }
 
-  /** Returns the heights of a segment's blocks whose keys have the hash of the query's key, in the query's order. */
-  async #candidates (
-    segment: SegmentId,
-    baseHeight: Height,
-    { key, to, newestFirst }: Query,
+  /** Returns a segment's index, as far as a query needs it. */
+  async #indexOf (
+    listed: ListedSegment,
+    { forIndexes, names, to }: PreparedQuery,
     { untilMs }: Results
-  ): Promise<Iterable<Height>> {
+  ): Promise<SeekOrdinal> {
     const { shards, keyIndexer } = this.#options
-    const hash = hashOfDigest(key)
-    for (let owner = shards.owner(segment); owner != null; owner = shards.owner(segment)) {
-      const extending = keyIndexer.open.extend(owner, Math.min(to, owner.commitEnd))
-      if (extending == null) {
-        const heights = keyIndexer.open.heightsOf(owner, hash)
-        return newestFirst ? heights : [...heights].reverse()
+    for (let owner = shards.owner(listed.segment); owner != null; owner = shards.owner(listed.segment)) {
+      const reached = keyIndexer.open.reach(owner, names, Math.min(to, owner.commitEnd))
+      if (!(reached instanceof Promise)) {
+        return reached
       }
-      await extending
+      await reached
     }
 
-    return plus(await keyIndexer.search(segment, hash, newestFirst, untilMs), baseHeight)
+    return seekInBuckets(await keyIndexer.search(listed, forIndexes, names, untilMs))
   }
 
   /** Returns the frame that contains a height, without data whose erasure is due. */
@@ -415,32 +487,18 @@ export class KeySearch {
     }
   }
 
-  /** Verifies a frame, and returns those of its blocks that are at the wanted heights and have the key. */
-  #recordsIn (
-    segment: SegmentId,
-    frame: Frame,
-    wanted: ReadonlySet<Height>,
-    hasKey: (data: Uint8Array) => boolean
-  ): FoundRecord[] {
+  /** Verifies a frame, unless that was done recently, and gives it the hashes of its blocks. */
+  #verify (segment: SegmentId, frame: Frame): void {
     const name = `${segment} ${frame.height}`
-    Object.assign(frame, this.#hashed.get(name))
-    if (frame.hashes == null && !verifyFrameWithHashes(frame)) {
+    const hashed = this.#hashed.get(name)
+    if (hashed != null) {
+      Object.assign(frame, hashed)
+    } else if (verifyFrameWithHashes(frame)) {
+      // These are copies, because a small array may be part of a larger buffer, which it would keep in memory.
+      this.#hashed.set(name, { prefixes: new Uint32Array(frame.prefixes!), hashes: new Uint8Array(frame.hashes!) })
+    } else {
       throw new CorruptSegmentError(`segment ${segment}`, `the frame at height ${frame.height} is damaged`, 0)
     }
-    this.#hashed.set(name, { prefixes: frame.prefixes, hashes: frame.hashes })
-
-    const found: FoundRecord[] = []
-    const id = idToHash(segment)
-    for (let left = wanted.size, cursor = new BlockCursor(frame); left > 0 && cursor.next();) {
-      if (wanted.has(cursor.height)) {
-        left--
-        if (!cursor.isErased && hasKey(cursor.data)) {
-          found.push({ height: cursor.height, survivor: encodeSurvivor(id, cursor) })
-        }
-      }
-    }
-
-    return found
   }
 
   /**
@@ -487,8 +545,17 @@ export class KeySearch {
    */
   async #atMajority (query: Query, holders: readonly string[], limit: number): Promise<FindAnswer | BusyError> {
     const { client: { context: { connector, metadata, votes } }, clock } = this.#options
-    const { stream, key, from, to, newestFirst } = query
-    const request = { stream, key, from, to, limit, newestFirst, fresh: false, isForwarded: true }
+    const { stream, selector, from, to, newestFirst } = query
+    const request = {
+      stream,
+      ...fieldsOfSelector(selector),
+      from,
+      to,
+      limit,
+      newestFirst,
+      fresh: false,
+      isForwarded: true
+    }
     const answers = new Map<string, FindAnswer>()
     const { answer, failures } = await withTimeout(
       new TransferAwareClock(clock),
@@ -522,8 +589,50 @@ export class KeySearch {
   }
 }
 
-function* plus (ordinals: Iterable<number>, baseHeight: Height): Generator<Height, void, undefined> {
-  for (const ordinal of ordinals) {
-    yield baseHeight + ordinal
+/** @throws {InvalidArgumentError} if the stream doesn't index a header of the selector */
+function prepare (query: Query, { settings }: Descriptor): PreparedQuery {
+  const refusal = whyNotIndexed(query.selector, settings)
+  if (refusal != null) {
+    throw refusal
   }
+
+  return {
+    ...query,
+    names: indexedNamesOf(settings),
+    forIndexes: hashSelector(query.selector),
+    forSummaries: hashSelector(query.selector, { isForSummary: true })
+  }
+}
+
+/** @throws {InvalidArgumentError} unless the index of a companion can serve a selector */
+function checkOnlyKeys (selector: Selector, settings: Settings): void {
+  if (selector.some(clause => clause.length === 0 || clause.some(({ header }) => header != null))) {
+    throw new InvalidArgumentError(
+      `Stream ${
+        wholeNameOf(settings)
+      } is compacted, so it can only be searched by keys. To get all its records, read it without where`
+    )
+  }
+}
+
+/** Returns those records of a verified frame that are at the wanted heights, and match a selector. */
+function recordsIn (
+  frame: Frame,
+  wanted: ReadonlySet<Height>,
+  selector: Selector,
+  { segment, settings }: { readonly segment: SegmentId, readonly settings: Settings }
+): FoundRecord[] {
+  const found: FoundRecord[] = []
+  const id = idToHash(segment)
+  for (let left = wanted.size, cursor = new BlockCursor(frame); left > 0 && cursor.next();) {
+    if (wanted.has(cursor.height)) {
+      left--
+      const record = indexedRecordAt(cursor, settings)
+      if (record != null && matches(selector, new RecordTerms(record))) {
+        found.push({ height: cursor.height, survivor: encodeSurvivor(id, cursor) })
+      }
+    }
+  }
+
+  return found
 }

@@ -2,7 +2,10 @@
 import { nextTurn } from '../../../../base/clock.js'
 import { ClosedError } from '../../../../base/errors.js'
 import { headersOf } from '../../../../chain/index.js'
-import { keyHashesOf } from './record-key.js'
+import { nearestIndex } from './candidates.js'
+import { indexPairsOf } from './index-pairs.js'
+import type { SeekOrdinal } from './candidates.js'
+import type { IndexedNames } from './index-pairs.js'
 import type { SegmentOwner } from '../../../../actors/shard/segment-owner.js'
 import type { Clock } from '../../../../base/clock.js'
 import type { Height, SegmentId } from '../../../../chain/index.js'
@@ -15,11 +18,10 @@ const IDLE_MS = 60_000
  * process whenever it grows.
  */
 const MAPS = 16
-const NONE = -1
 
 export type OpenShard = Pick<SegmentOwner, 'segment' | 'descriptor' | 'store' | 'epoch' | 'role' | 'commitEnd'>
 
-/** The index of one open segment. It links each block to the previous block with the same key hash. */
+/** The index of one open segment. */
 class KeyTable {
   readonly store: OpenShard['store']
   /** the height after the last indexed block */
@@ -30,61 +32,60 @@ class KeyTable {
    */
   epoch: number | undefined
   usedMs = 0
-  readonly #base: Height
-  /** for each key hash, the ordinal (the position in the segment) of the last block with that hash */
-  readonly #last = Array.from({ length: MAPS }, () => new Map<number, number>())
-  /** for each block, by its ordinal, the ordinal of the previous block with the same key hash */
-  #previous = new Int32Array(0)
+  /**
+   * for each hash, the ascending ordinals (positions in the segment) of its blocks. A single ordinal has no list, and
+   * the hashes are signed, because both take less memory
+   */
+  readonly #ordinals = Array.from({ length: MAPS }, () => new Map<number, number | number[]>())
 
   constructor ({ store, descriptor: { baseHeight } }: OpenShard) {
     this.store = store
-    this.#base = baseHeight
     this.end = baseHeight
   }
 
-  add (hashes: Int32Array): void {
-    const first = this.end - this.#base
-    if (first + hashes.length > this.#previous.length) {
-      const grown = new Int32Array(2 * (first + hashes.length))
-      grown.set(this.#previous)
-      this.#previous = grown
-    }
-    hashes.forEach((hash, index) => {
-      if (hash !== 0) {
-        const last = this.#last[hash & (MAPS - 1)]!
-        this.#previous[first + index] = last.get(hash) ?? NONE
-        last.set(hash, first + index)
+  add (pairs: Uint32Array): void {
+    for (let at = 0; at < pairs.length; at += 2) {
+      const hash = pairs[at]! | 0
+      const ordinal = pairs[at + 1]!
+      const map = this.#ordinals[hash & (MAPS - 1)]!
+      const earlier = map.get(hash)
+      if (typeof earlier === 'object') {
+        earlier.push(ordinal)
+      } else {
+        map.set(hash, earlier == null ? ordinal : [earlier, ordinal])
       }
-    })
-    this.end += hashes.length
+    }
   }
 
-  *heightsOf (hash: number): Generator<Height, void, undefined> {
-    for (let at = this.#last[hash & (MAPS - 1)]!.get(hash) ?? NONE; at !== NONE; at = this.#previous[at]!) {
-      yield this.#base + at
-    }
+  readonly seek: SeekOrdinal = (hash, start, step) => {
+    const stored = this.#ordinals[hash & (MAPS - 1)]!.get(hash | 0) ?? []
+    const ordinals = typeof stored === 'number' ? [stored] : stored
+    const index = nearestIndex(ordinals.length, at => ordinals[at]!, start, step)
+
+    return index < 0 ? undefined : ordinals[index]
   }
 }
 
 export class OpenKeys {
   readonly #clock: Clock
-  readonly #tables = new Map<SegmentId, KeyTable>()
+  /** by segment, and by the tag of the indexed names. Searches may need two for a moment when the names change */
+  readonly #tables = new Map<SegmentId, Map<number, KeyTable>>()
 
   constructor (clock: Clock) {
     this.#clock = clock
   }
 
   /**
-   * Indexes the blocks below a height, which must be committed unless the shard is master. Returns undefined if the
-   * index has reached that height. Otherwise it returns a promise: await it, and call this method again.
+   * Indexes the blocks below a height, which must be committed unless the shard is master. Returns the index if
+   * it has reached that height. Otherwise it returns a promise: await it, and call this method again.
    *
    * @throws {CorruptSegmentError}
    */
-  extend (shard: OpenShard, to: Height): Promise<void> | undefined {
+  reach (shard: OpenShard, indexed: IndexedNames, to: Height): SeekOrdinal | Promise<void> {
     const { store, role, commitEnd } = shard
-    const table = this.#tableOf(shard)
+    const table = this.#tableOf(shard, indexed)
     if (table.end >= to) {
-      return undefined
+      return table.seek
     }
     const end = role === 'master' ? store.end : commitEnd
     if (to > end) {
@@ -94,19 +95,12 @@ export class OpenKeys {
     if (loading != null) {
       return loading
     }
-    for (const piece of store.read(table.end, end, SLICE_BYTES)) {
-      for (const frame of headersOf(piece)) {
-        table.add(keyHashesOf(frame, shard.descriptor.settings))
-      }
-    }
+    const frames = store.read(table.end, end, SLICE_BYTES).flatMap(piece => [...headersOf(piece)])
+    table.add(indexPairsOf(frames, shard.descriptor, indexed))
+    table.end = frames.at(-1)?.end ?? table.end
     table.epoch = table.end > commitEnd ? shard.epoch : undefined
 
-    return table.end >= to ? undefined : nextTurn(this.#clock)
-  }
-
-  /** Returns the heights of the indexed blocks with a key hash, the newest first. */
-  heightsOf (shard: OpenShard, hash: number): Iterable<Height> {
-    return this.#tableOf(shard).heightsOf(hash)
+    return table.end >= to ? table.seek : nextTurn(this.#clock)
   }
 
   drop (segment: SegmentId): void {
@@ -114,18 +108,20 @@ export class OpenKeys {
   }
 
   dropIdle (): void {
-    for (const [segment, { usedMs }] of this.#tables) {
-      if (this.#clock.nowMs() - usedMs >= IDLE_MS) {
+    for (const [segment, tables] of this.#tables) {
+      if ([...tables.values()].every(({ usedMs }) => this.#clock.nowMs() - usedMs >= IDLE_MS)) {
         this.drop(segment)
       }
     }
   }
 
-  #tableOf (shard: OpenShard): KeyTable {
-    let table = this.#tables.get(shard.segment)
+  #tableOf (shard: OpenShard, { tag }: IndexedNames): KeyTable {
+    const tables = this.#tables.get(shard.segment) ?? new Map<number, KeyTable>()
+    let table = tables.get(tag)
     if (table?.store !== shard.store || (table.epoch ?? shard.epoch) !== shard.epoch) {
       table = new KeyTable(shard)
-      this.#tables.set(shard.segment, table)
+      tables.set(tag, table)
+      this.#tables.set(shard.segment, tables)
     }
     table.usedMs = this.#clock.nowMs()
 

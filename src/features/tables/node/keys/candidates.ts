@@ -1,0 +1,121 @@
+/**
+ * Finds the ordinals of an index that may match a selector: it intersects the ordinals of each clause's hashes, and
+ * merges the clauses. An intersection jumps by binary searches, so a common term costs little next to a rare one.
+ */
+import { firstIndex } from '../../../../base/first-index.js'
+import { ANY_HASH } from '../../../../storage/segments/key-files.js'
+import type { Selector, Term } from '../../../../chain/selector.js'
+import type { KeyBuckets } from '../../../../storage/segments/key-files.js'
+
+/** Is yielded instead of an ordinal after many jumps, so that the caller can let other work run, or give up. */
+export const STILL_SEARCHING = -1
+const JUMPS_PER_YIELD = 256
+
+/** Returns the nearest ordinal with a hash, from `start` on in the direction `step`; undefined if there is none. */
+export type SeekOrdinal = (hash: number, start: number, step: 1 | -1) => number | undefined
+
+/** A selector as an index sees it. */
+export interface HashedSelector {
+  readonly clauses: ReadonlyArray<readonly number[]>
+  /** each hash of the clauses, once */
+  readonly hashes: readonly number[]
+  readonly hasHeaders: boolean
+}
+
+/** The ordinals `[from, to)`, and their order. */
+export interface OrdinalRange {
+  readonly from: number
+  readonly to: number
+  readonly newestFirst: boolean
+}
+
+/** @param isForSummary - a summary uses `ANY_HASH` for unknown keys too, and an index only for unknown headers */
+export function hashSelector (selector: Selector, { isForSummary = false } = {}): HashedSelector {
+  const clauses = selector.map(clause => clause.map(hashOfTerm))
+  const hasHeaders = selector.some(clause => clause.some(({ header }) => header != null))
+  if (hasHeaders || isForSummary) {
+    clauses.push([ANY_HASH])
+  }
+
+  return { clauses, hashes: [...new Set(clauses.flat())], hasHeaders }
+}
+
+/** Returns the same bits as `hashOfKey`, without a sign. */
+function hashOfTerm ({ digest }: Term): number {
+  return Number.parseInt(digest.slice(0, 8), 16) || 1
+}
+
+/** Yields each ordinal that has all hashes of a clause, and now and then `STILL_SEARCHING`. */
+export function* candidatesOf (
+  { clauses }: HashedSelector,
+  seek: SeekOrdinal,
+  { from, to, newestFirst }: OrdinalRange
+): Generator<number, void, undefined> {
+  const step = newestFirst ? -1 : 1
+  const beyond = newestFirst ? from - 1 : to
+  const isBefore = (a: number, b: number): boolean => newestFirst ? a > b : a < b
+  let ordinal = newestFirst ? to - 1 : from
+  /** for each clause, the next ordinal that it may have */
+  const next = clauses.map(() => ordinal)
+  let jumps = 0
+
+  while (isBefore(ordinal, beyond)) {
+    let isCandidate = false
+    let nearest = beyond
+    for (let clause = 0; clause < clauses.length; clause++) {
+      if (next[clause] === ordinal) {
+        const reached = jump(clauses[clause]!, seek, ordinal, step) ?? beyond
+        isCandidate ||= reached === ordinal
+        next[clause] = reached === ordinal ? ordinal + step : reached
+        jumps++
+      }
+      if (isBefore(next[clause]!, nearest)) {
+        nearest = next[clause]!
+      }
+    }
+    if (isCandidate) {
+      yield ordinal
+    }
+    if (jumps >= JUMPS_PER_YIELD) {
+      jumps = 0
+      yield STILL_SEARCHING
+    }
+    ordinal = nearest
+  }
+}
+
+/** Returns `start` if it has all hashes. Otherwise it returns the next ordinal that may have them, if there is one. */
+function jump (hashes: readonly number[], seek: SeekOrdinal, start: number, step: 1 | -1): number | undefined {
+  let reached: number | undefined = start
+  for (let index = 0; index < hashes.length && reached != null; index++) {
+    reached = seek(hashes[index]!, reached, step)
+  }
+
+  return reached
+}
+
+/** Returns the function that seeks in the buckets of a file. */
+export function seekInBuckets (bucketOf: KeyBuckets): SeekOrdinal {
+  return (hash, start, step) => {
+    const pairs = bucketOf(hash)
+    const first = nearestIndex(pairs.length / 2, index => pairs[2 * index + 1]!, start, step)
+    for (let at = 2 * first; at >= 0 && at < pairs.length; at += 2 * step) {
+      if (pairs[at] === hash) {
+        return pairs[at + 1]
+      }
+    }
+    return undefined
+  }
+}
+
+/** Finds the nearest of ascending ordinals, from `start` on in a direction. Returns -1 or `count` if there is none. */
+export function nearestIndex (
+  count: number,
+  ordinalAt: (index: number) => number,
+  start: number,
+  step: 1 | -1
+): number {
+  return step === 1
+    ? firstIndex(count, index => ordinalAt(index) >= start)
+    : firstIndex(count, index => ordinalAt(index) > start) - 1
+}

@@ -51,7 +51,6 @@ const LEFT_OUT_OF_CONSOLE = [
   'dist/src/features/groups/client/member.js',
   'dist/src/features/transactions/client/transactions.js',
   'dist/src/features/pipelines/client/pipeline.js',
-  'dist/src/client/read/key-read.js',
   'dist/src/features/tables/client/table.js',
   'dist/src/features/groups/client/member-pool.js',
   'dist/src/features/tables/client/compaction.js',
@@ -60,7 +59,7 @@ const LEFT_OUT_OF_CONSOLE = [
   'dist/src/features/pipelines/client/find-copies.js',
   'dist/src/client/write/writer.js',
   'dist/src/client/write/sequence-writer.js',
-  'dist/src/client/partitions/appending-writer.js',
+  'dist/src/client/write/shared-writer.js',
   'dist/src/client/partitions/partitioned-writer.js'
 ]
 /** packages that load files from their own folders */

@@ -1,23 +1,22 @@
 import { InvalidArgumentError, BlockNotFoundError } from '../base/errors.js'
-import { abortSignal, listOf, Options, whole } from '../base/options.js'
+import { abortSignal, listOf, Options, shown, whole } from '../base/options.js'
 import { throwFirstFailure } from '../base/in-parallel.js'
 import { kindOf, ownNameOf, PARTITIONS_MAX, parseToken, partitionCountOf, wholeNameOf } from '../chain/index.js'
 import { checkPlacedKeys } from '../protocols/find/service.js'
-import { eraseKey } from './admin/key-erasure.js'
+import { eraseKey, eraseWhere } from './admin/key-erasure.js'
 import { closeLimit } from './closing.js'
 import { CALL_OPTIONS, signalOf } from './options.js'
 import { resolveChange } from './stream-settings.js'
 import { appendingOptions } from './partition.js'
-import { AppendingWriter } from './partitions/appending-writer.js'
 import { StreamReader } from './partitions/partitioned-reader.js'
 import { StreamWriter } from './partitions/partitioned-writer.js'
-import { partitionOfKey, partitionOfRecord } from '../chain/partitioner.js'
+import { readSelected } from './read/selected-read.js'
 import { isHeights, needsPartition, position } from './partitions/position.js'
 import { StreamErasures } from './partitions/stream-erasures.js'
-import { checkedRange, FETCH_BLOCK_OPTIONS, VERIFY_OPTIONS } from './read/read-options.js'
+import { checkedRange, FETCH_BLOCK_OPTIONS, isSelecting, VERIFY_OPTIONS } from './read/read-options.js'
 import { sumOfResults } from './read/verify.js'
 import { createTimeoutMs } from './routing/router.js'
-import { blockToErase, partitionNumber, recordKey } from './validators.js'
+import { blockToErase, partitionNumber } from './validators.js'
 import { Appender } from './write/appender.js'
 import { APPEND_OPTIONS } from './write/write-options.js'
 import type { Height, Proof, Recovery, Settings, StreamId, Timestamp } from '../chain/index.js'
@@ -28,10 +27,9 @@ import type { CloseOptions } from './closing.js'
 import type { CallOptions, InfoOptions, RemoveStreamOptions, TrimOptions } from './options.js'
 import type { ChangeableSettings } from './stream-settings.js'
 import type { CompactionState, Partition, PartitionInfo } from './partition.js'
-import type { Read } from './partitions/partitioned-reader.js'
-import type { RouteOptions, StreamAppendResult } from './partitions/partitioned-writer.js'
+import type { RouteOptions } from './partitions/partitioned-writer.js'
 import type { Partitions } from './partitions/partitions.js'
-import type { ExactPosition, Position } from './partitions/position.js'
+import type { ExactPosition, Position, Read } from './partitions/position.js'
 import type { StreamErasure } from './partitions/stream-erasures.js'
 import type { StreamBlock, VerifiedBatch } from './read/block.js'
 import type {
@@ -50,7 +48,9 @@ import type { ReadBatch } from './read/survivor-batch.js'
 import type { VerifyResult } from './read/verify.js'
 import type { StreamSize } from './stream-size.js'
 import type { BlockToErase, From } from './validators.js'
-import type { CheckedAppend } from './write/appender.js'
+import type { Where } from './selection.js'
+import type { ListAppendResult, StreamAppendResult } from './write/acked-frame.js'
+import type { CheckedAppend } from './write/append-call.js'
 import type { RecordData } from './write/block-data.js'
 import type { AppendOptions, WriterOptions } from './write/write-options.js'
 import type { DataOf, InputOf, Schema, ValueType } from './schema.js'
@@ -98,7 +98,7 @@ export class CoreStream<T = unknown, In = InputOf<T>> {
   readonly #writers = new Set<Pick<StreamWriter, 'failure' | 'isOver' | 'end'>>()
   /** the typed handles of this stream, by their schema, and then by how they store values */
   #typed: WeakMap<Schema, WeakMap<object, this>> | undefined
-  readonly #appender: Appender<AppendingWriter, CheckedAppend & RouteOptions, StreamAppendResult>
+  readonly #appender: Appender<StreamWriter, StreamAppendResult>
 
   /** @internal */
   constructor (parts: Partitions, lookups: StreamLookups) {
@@ -109,17 +109,10 @@ export class CoreStream<T = unknown, In = InputOf<T>> {
     this.#lookups = lookups
     this.#appender = new Appender(
       {
-        check: (given?: StreamAppendOptions) => {
-          if (given == null || !('partition' in Object(given))) {
-            return APPEND_OPTIONS.of(given)
-          }
-          const { partition, ...rest } = given
-          return { ...APPEND_OPTIONS.of(rest), partition: partitionNumber.check(partition, 'append: partition') }
-        },
-        makeWriter: () => new AppendingWriter(parts, appendingOptions(options)),
+        check: given => this.#checkAppend(given),
+        makeWriter: () => new StreamWriter(parts, appendingOptions(options)),
         send: (writer, data, checked) => writer.add(data, checked),
-        sendIf: async (writer, data, checked) => await this.#appendIf(writer, data, checked),
-        idRoutes: async (least, signal) => {
+        routes: async (least, signal) => {
           if (parts.count < least) {
             await parts.refresh(signal, least)
           }
@@ -129,12 +122,7 @@ export class CoreStream<T = unknown, In = InputOf<T>> {
           }
           return { targets, fixed: parts.isFixed ? parts.base : undefined }
         },
-        sendWithId: async (writer, data, checked: CheckedAppend & RouteOptions) => {
-          if (checked.partition != null) {
-            parts.indexOf(checked.partition) // This throws if the stream has no such partition.
-          }
-          return await writer.append(data, checked)
-        }
+        resultOf: result => result
       },
       first.settings,
       parts.context
@@ -200,12 +188,22 @@ export class CoreStream<T = unknown, In = InputOf<T>> {
   }
 
   /**
+   * Appends a list of blocks at consecutive heights of one partition. All of them are written, or none. The options
+   * `id`, `ifHeight` and `ifAbsent` belong to the first record, and decide for the whole list.
+   *
+   * @throws {InvalidArgumentError} if the list is empty, has more than 16,384 blocks, or has keys of several partitions
+   * @throws {TooLargeError} if the list doesn't fit into one frame, which has 1 MiB by default
+   * @throws as the append of one block does
+   */
+  append (list: ReadonlyArray<DataOf<In>>, options?: StreamAppendOptions): Promise<ListAppendResult>
+  /**
    * Appends one block to the partition of its key. The blocks of a partition are written in the order of the calls;
    * calls in the same turn of the event loop share a frame.
    *
    * @throws {TailMismatchError} if `expectTail` isn't the stream's last data block
    * @throws {IdConflictError} if an earlier record has the same `id`, but another key or value
    * @throws {KeyConflictError} if the key's latest record isn't as `ifHeight` or `ifAbsent` expects
+   * @throws {SelectorConflictError} if a record matches `ifNone`; {@link TrimmedError} if its `from` is trimmed
    * @throws {AckTimeoutError} if `ack: 'all'` wasn't reached in time; the block stays in the stream
    * @throws {DeadlineError} if no acknowledgement arrived in time; the block may have been written
    * @throws {InvalidArgumentError} if the data can't be written, or an option is invalid
@@ -213,28 +211,34 @@ export class CoreStream<T = unknown, In = InputOf<T>> {
    * @throws {MalformedRecordError} if the stream contains records, and the data isn't one
    * @throws {StreamLockedError} {@link NotAllowedError} {@link TooLargeError} {@link StreamUnavailableError}
    */
-  async append (data: DataOf<In>, options?: StreamAppendOptions): Promise<StreamAppendResult> {
-    this.parts.context.calls.keep(this)
+  append (data: DataOf<In>, options?: StreamAppendOptions): Promise<StreamAppendResult>
+  async append (data: unknown, options?: StreamAppendOptions): Promise<StreamAppendResult> {
+    const { parts } = this
+    parts.context.calls.keep(this)
 
-    return this.#appender.append(this.parts.prepare(data), options)
+    return Array.isArray(data)
+      ? this.#appender.appendList(data, item => parts.prepare(item), options)
+      : this.#appender.append(parts.prepare(data), options)
   }
 
-  async #appendIf (
-    writer: AppendingWriter,
-    data: Uint8Array,
-    { partition: given, ...options }: CheckedAppend & RouteOptions
-  ): Promise<StreamAppendResult> {
-    const isByKey = options.expectTail == null && this.settings.content === 'records'
-    checkPlacedKeys(isByKey && given == null ? this.parts.all : [])
-    let index: number | undefined
-    if (given != null) {
-      index = this.parts.indexOf(given)
-    } else if (isByKey) {
-      index = partitionOfRecord(data, this.parts.count) ?? 0
+  #checkAppend (given: StreamAppendOptions | undefined): CheckedAppend {
+    if (given != null && 'partition' in Object(given)) {
+      const { partition, ...rest } = given
+      if (partition === undefined) {
+        return this.#checkAppend(rest)
+      }
+      // This throws if the stream has no such partition.
+      this.parts.indexOf(partitionNumber.needed.check(partition, 'append: partition'))
+      return { ...APPEND_OPTIONS.of(rest), partition }
     }
-    const partition = index == null ? this.parts.single('append: expectTail') : this.parts.at(index)
+    const checked = APPEND_OPTIONS.of(given)
+    if (checked.expectTail != null) {
+      this.parts.single('append: expectTail')
+    } else if (checked.ifHeight != null || checked.ifAbsent || checked.ifNone != null) {
+      checkPlacedKeys(this.parts.all)
+    }
 
-    return { ...await writer.addIf(partition, data, options), partition: this.parts.base + (index ?? 0) }
+    return checked
   }
 
   /** Creates a writer for many blocks, which batches and pipelines them. Close it after use. */
@@ -260,6 +264,8 @@ export class CoreStream<T = unknown, In = InputOf<T>> {
    * read fails at its deadline.
    *
    * With the option `key`, it reads only the partition of that key, and heights in the options refer to that partition.
+   * The same holds for a `where` whose clauses all have keys of one partition. Any other `where` asks several
+   * partitions, if the stream has them, and can't be combined with `last` or `after` then.
    *
    * @throws {LostBlocksError} if a recovery has cut off the block whose token was passed in the options, or blocks that
    * were already yielded
@@ -271,14 +277,9 @@ export class CoreStream<T = unknown, In = InputOf<T>> {
    * before the deadline whether more blocks follow. That happens when the nodes have just started or lost contact
    */
   stream (options?: StreamOptions): Read<StreamBlock<T | null>> {
-    const key = recordKey.check(options?.key, 'stream: key')
-    checkPlacedKeys(key == null ? [] : this.parts.all)
-
-    return key == null
-      ? new StreamReader<T | null>(this.parts, 'stream', options).blocks()
-      : this.parts.at(partitionOfKey(key, this.parts.count)).stream(options, this.parts.schema) as Read<
-        StreamBlock<T | null>
-      >
+    return isSelecting(options)
+      ? readSelected<T | null>(this.parts.all, options, this.parts.schema)
+      : new StreamReader<T | null>(this.parts, 'stream', options).blocks()
   }
 
   /**
@@ -510,8 +511,8 @@ export class CoreStream<T = unknown, In = InputOf<T>> {
 
   /**
    * Creates a proof that blocks are in this stream and on the disks of a majority of their shards. It can be verified
-   * without a cluster: see `verifyProof`, and `encodeProof` for the file format. Pass a block's token, the result of an
-   * `append`, or the heights of blocks. The proof contains the data of these blocks, and no other data. It is verified
+   * without a cluster: see `verifyProof`, and `encodeProof` for the file format. Pass a block's token or height, the
+   * result of an `append`, or a range of heights. The proof contains the data of these blocks, and no other data. It is verified
    * before it is returned. In the compacted part of a stream, a proof can contain only one record. The proof names the
    * id of the blocks' partition.
    *
@@ -520,16 +521,26 @@ export class CoreStream<T = unknown, In = InputOf<T>> {
    * @throws {InvalidCertificateError} {@link InvalidProofError} {@link BrokenChainError} if the proof is invalid
    * @throws {InvalidArgumentError} {@link TooLargeError} {@link StreamUnavailableError}
    */
-  async prove (blocks: string | ProveOptions & RouteOptions): Promise<Proof> {
+  async prove (blocks: string | Height | ProveOptions & RouteOptions): Promise<Proof> {
     const { parts } = this
     if (typeof blocks === 'string' && blocks.includes('.')) {
       return await this.#withToken(blocks, undefined, async partition => await partition.prove(blocks))
     }
-    if (Object(blocks) !== blocks || !('partition' in (blocks as object))) {
+    if (typeof blocks === 'number') {
+      return await this.prove({ height: blocks })
+    }
+    if (typeof blocks !== 'object' || blocks === null || Array.isArray(blocks)) {
+      throw new InvalidArgumentError(
+        `prove: expected a token, a height, the result of an append or { height, count }, got ${
+          shown(blocks)
+        }. Blocks that aren't consecutive need one call each`
+      )
+    }
+    if (!('partition' in blocks)) {
       parts.single('prove: a height')
       return await parts.first.prove(blocks)
     }
-    const { partition, ...rest } = blocks as ProveOptions & RouteOptions
+    const { partition, ...rest } = blocks
     const index = partitionNumber.needed.check(partition, 'prove: partition') - parts.base
     if (index >= parts.count) {
       await this.refresh({ signal: signalOf(rest) })
@@ -691,6 +702,20 @@ export class CoreStream<T = unknown, In = InputOf<T>> {
    */
   async eraseKey (key: NonNullable<RecordData['key']>, options?: EraseKeyOptions): Promise<StreamErasure[]> {
     return await eraseKey(this.parts, key, options)
+  }
+
+  /**
+   * Like `erase`, for all records that currently match `where`, in all partitions. If there is no such record, it returns
+   * no erasure. As with `eraseKey`, it finds neither trimmed records nor copies in other streams.
+   *
+   * It writes no tombstone. Each erased record also leaves the history of its key, so the record before it may become
+   * that key's latest record.
+   *
+   * @throws {InvalidArgumentError} if `where` is empty or has an empty clause, or names a header that isn't indexed
+   * @throws as `erase` does
+   */
+  async eraseWhere (where: Where, options?: EraseOptions): Promise<StreamErasure[]> {
+    return await eraseWhere(this.parts, where, options)
   }
 
   /**

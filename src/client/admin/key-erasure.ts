@@ -1,5 +1,5 @@
 /**
- * Erases all records of a key. The individual steps are exported for the command line. Between the steps, the command
+ * Erases all records of a key or a selector. The individual steps are exported for the command line. Between the steps, the command
  * line asks for confirmation, and looks for copies of the records in other streams.
  */
 import { InvalidArgumentError, KeyConflictError, StreamLockedError } from '../../base/errors.js'
@@ -10,6 +10,8 @@ import { ERASE_TABLE } from './erasures.js'
 import { onlyGiven } from '../../base/undefined-options.js'
 import { ERASURE_HEADER } from '../../chain/erasure-tombstone.js'
 import { canSign } from '../authors/signing.js'
+import { selectionOf } from '../selection.js'
+import type { Selector } from '../../chain/selector.js'
 import type { OptionTable } from '../../base/options.js'
 import type { Height } from '../../chain/index.js'
 import type { Partition } from '../partition.js'
@@ -40,6 +42,8 @@ const ERASE_KEY_OPTIONS = new Options(
   { ...ERASE_TABLE, tombstone: flag.or(true) } satisfies OptionTable<EraseKeyOptions>
 )
 
+const ERASE_WHERE_OPTIONS = new Options('eraseWhere', ERASE_TABLE)
+
 /**
  * Blocks to erase, in ascending order. They are identified by tokens if possible, because a height alone may mean
  * another block later: after a power cut, other blocks may be written at the same heights.
@@ -67,17 +71,56 @@ export async function eraseKey (
   })
   const erasures = await parts.each(async (partition, index) => {
     const blocks = found[index] ?? []
-    const requested: StreamErasure[] = []
     if (tombstone && blocks.length > 0) {
       await deleteKey(partition, key, signal)
     }
-    for (const request of requestsFor(blocks)) {
-      requested.push({ ...await partition.erasures.requestPart(request, erase), partition: parts.base + index })
-    }
-    return requested
+    return await requestAll(partition, blocks, erase)
   })
 
   return erasures.flat()
+}
+
+/** Does the work of `Stream.eraseWhere`. */
+export async function eraseWhere (parts: Partitions, where: unknown, options?: EraseOptions): Promise<StreamErasure[]> {
+  const { selector } = selectionOf(where, 'eraseWhere: where')
+  const { delayMs, signal } = ERASE_WHERE_OPTIONS.of(options)
+  const erase = { delayMs, reference: options?.reference, signal }
+  if (selector.some(clause => clause.length === 0)) {
+    throw new InvalidArgumentError('eraseWhere: {} would select all records. Give each clause a key or a header')
+  }
+  const found = await parts.eachCurrent(signal, async partition => {
+    const blocks = await blocksOfSelector(partition, selector, signal)
+    await checkErasure(partition, blocks, erase)
+    return blocks
+  })
+  const erasures = await parts.each(async (partition, index) => await requestAll(partition, found[index] ?? [], erase))
+
+  return erasures.flat()
+}
+
+async function requestAll (partition: Partition, blocks: NamedBlocks, options: EraseOptions): Promise<StreamErasure[]> {
+  const requested: StreamErasure[] = []
+  for (const request of requestsFor(blocks)) {
+    const erasure = await partition.erasures.requestPart(request, options)
+    requested.push({ ...erasure, partition: partition.settings.partition ?? 0 })
+  }
+
+  return requested
+}
+
+/** Returns the records that match a selector, including all that were acknowledged before the call. */
+export async function blocksOfSelector (
+  partition: Partition,
+  selector: Selector,
+  signal: AbortSignal | undefined
+): Promise<NamedBlocks> {
+  return await partition.context.calls.run(signal, async signal => {
+    const named = []
+    for await (const { blocks } of partition.select(selector, { fresh: true }, signal)) {
+      named.push(...blocks.map(({ height, token }) => ({ height, token })))
+    }
+    return named
+  })
 }
 
 /** Returns the records of a key. Without a key index, it reads the whole partition. */

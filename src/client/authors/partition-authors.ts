@@ -1,11 +1,11 @@
 import { ANY_HORIZON } from '../read/stream-reads.js'
 import { AuthorCheck } from './author-check.js'
-import { onlyGiven } from '../../base/undefined-options.js'
 import { mayEraseUntil } from './erasers.js'
 import type { Clock } from '../../base/clock.js'
 import type { Height, Settings, StreamId } from '../../chain/index.js'
 import type { StreamBlock } from '../read/block.js'
-import type { StreamOptions } from '../read/read-options.js'
+import type { Selector } from '../../chain/selector.js'
+import type { SelectedBatch, SelectedRange } from '../read/key-read.js'
 import type { PollPlan, StreamReads } from '../read/stream-reads.js'
 import type { ReadBatch } from '../read/survivor-batch.js'
 import type { Trust } from '../validators.js'
@@ -18,15 +18,15 @@ export interface AuthoredPartition {
   readonly id: StreamId
   readonly settings: Settings
   readonly context: EraserContext
-  stream(options: StreamOptions): AsyncIterable<StreamBlock>
+  select(selector: Selector, range: SelectedRange, signal: AbortSignal): AsyncIterable<SelectedBatch>
 }
 
 /** The options of a read that names its authors. */
 export interface AuthorPlan extends AuthorOptions {
   readonly authors: readonly string[]
   readonly trust?: Trust | undefined
-  /** set if the read only returns the records of this key, so that the key index can find their copies */
-  readonly key?: Uint8Array | undefined
+  /** set if the read only returns the records that match, so that the key index can find their copies */
+  readonly selector?: Selector | undefined
 }
 
 export function hasAuthors<T extends AuthorOptions> (options: T): options is T & Pick<AuthorPlan, 'authors'> {
@@ -57,7 +57,7 @@ export class PartitionAuthors {
       mayEraseUntil: async (peer, signal) => await mayEraseUntil(context, peer, signal),
       clock: this.#clock,
       heightAt: async (time, signal) => await reads.heightAt(1000 * time.getTime(), signal),
-      read: (...range) => plan.key == null ? this.#readAll(reads, ...range) : this.#readKey(plan, ...range)
+      read: (...range) => plan.selector == null ? this.#readAll(reads, ...range) : this.#readSelected(plan, ...range)
     }
 
     return new AuthorCheck(past, plan.authors)
@@ -88,23 +88,21 @@ export class PartitionAuthors {
     })
   }
 
-  /** Yields the accepted records of an unlimited read by key, up to the plan's limit. */
-  async *ofKey (
-    blocks: AsyncIterable<StreamBlock>,
-    plan: AuthorPlan & { readonly limit: number },
+  /** Yields the accepted records of a read by selector. It checks each record only when the caller asks for it. */
+  async *ofSelected (
+    batches: AsyncIterable<SelectedBatch>,
+    plan: AuthorPlan,
     signal: AbortSignal
-  ): AsyncGenerator<StreamBlock, void, undefined> {
+  ): AsyncGenerator<SelectedBatch, void, undefined> {
     const check = this.checkFor(plan)
-    let left = plan.limit === 0 ? Infinity : plan.limit
     let from: Height | undefined
-    for await (const block of blocks) {
-      const accepted = await check.filter([block], plan, signal, from)
-      yield* accepted
-      from = block.height + 1
-      left -= accepted.length
-      if (left === 0) {
-        return
+    for await (const { blocks, to } of batches) {
+      for (const block of blocks) {
+        const accepted = await check.filter([block], plan, signal, from)
+        from = block.height + 1
+        yield { blocks: accepted, to: from }
       }
+      yield { blocks: [], to }
     }
   }
 
@@ -124,16 +122,16 @@ export class PartitionAuthors {
     yield* reads.batches(plan, signal)
   }
 
-  async *#readKey (
-    { key, trust }: AuthorPlan,
+  async *#readSelected (
+    { selector, trust }: AuthorPlan,
     from: Height,
     until: Height,
     signal: AbortSignal
-  ): AsyncGenerator<{ blocks(): StreamBlock[] }> {
+  ): AsyncGenerator<{ blocks(): readonly StreamBlock[] }> {
     // With `follow`, the read waits for the heights that the key indexes don't cover yet.
-    const options = onlyGiven({ key, from, until, follow: true, horizon: ANY_HORIZON, trust, signal })
-    for await (const block of this.#partition.stream(options)) {
-      yield { blocks: () => [block] }
+    const range = { from, until, follow: true, horizon: ANY_HORIZON, trust }
+    for await (const { blocks } of this.#partition.select(selector!, range, signal)) {
+      yield { blocks: () => blocks }
     }
   }
 }

@@ -19,8 +19,8 @@ import { isHeights, position } from './position.js'
 import {
   checkedRange,
   checkStart,
-  keyToRead,
   READ_TABLE as PARTITION_READ_TABLE,
+  SELECT_TABLE,
   TO_THE_END
 } from '../read/read-options.js'
 import { SurvivorBatch } from '../read/survivor-batch.js'
@@ -33,7 +33,7 @@ import type { ReadOptions } from '../read/read-options.js'
 import type { Partition } from '../partition.js'
 import type { Partitions } from './partitions.js'
 import type { ReadBatch } from '../read/survivor-batch.js'
-import type { ExactPosition, Heights } from './position.js'
+import type { ExactPosition, Heights, Read } from './position.js'
 import type { From } from '../validators.js'
 
 /**
@@ -42,19 +42,10 @@ import type { From } from '../validators.js'
  */
 const OPEN_MAX = 4
 
-/** The blocks or batches of a read, with its position. */
-export interface Read<T> extends AsyncGenerator<T, void, undefined> {
-  /**
-   * the position after everything that was yielded: pass it as `from` to resume. It is undefined until the read has
-   * found its start, and for a read by key
-   */
-  readonly position: ExactPosition | undefined
-}
-
 const READ_TABLE = { ...PARTITION_READ_TABLE, from: position, until: position.notUndefined(TO_THE_END) }
 
 const OPTIONS = {
-  stream: new Options('stream', { ...READ_TABLE, key: keyToRead }),
+  stream: new Options('stream', { ...READ_TABLE, ...SELECT_TABLE }),
   batches: new Options('batches', READ_TABLE),
   frames: new Options('frames', READ_TABLE)
 }

@@ -35,7 +35,7 @@ import { mustSign, stamped } from '../authors/signing.js'
 import type { Sequence } from '../../chain/index.js'
 import type { CloseOptions } from '../closing.js'
 import type { CallOptions } from '../options.js'
-import type { AppendResult } from '../write/acked-frame.js'
+import type { StreamAppendResult } from '../write/acked-frame.js'
 import type { PendingAppend } from '../write/append-queue.js'
 import type { BlockData, ToBytes } from '../write/block-data.js'
 import type { FlushOptions, WriterOptions } from '../write/write-options.js'
@@ -48,11 +48,6 @@ export interface RouteOptions {
    * @default the partition of the record's key. Records without a key go to the partitions in turn
    */
   readonly partition?: number | undefined
-}
-
-/** The position of a block that was appended to a stream. */
-export interface StreamAppendResult extends AppendResult {
-  readonly partition: number
 }
 
 const ROUTE_OPTIONS = new Options('write', { partition: partitionNumber })

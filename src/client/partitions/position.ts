@@ -21,6 +21,16 @@ export type Position = From
  */
 export type ExactPosition = Height | string
 
+/** The blocks or batches of a read, with its position. */
+export interface Read<T> extends AsyncGenerator<T, void, undefined> {
+  /**
+   * The position after everything that was yielded: pass it as `from` to resume. It is undefined until the read has
+   * found its start. Once a read with `key` or `where` has ended, it is the position up to which a majority has confirmed
+   * that no other record matches, even if none was found. The condition `ifNone` takes that position.
+   */
+  readonly position: ExactPosition | undefined
+}
+
 /** The heights of a position, by partition. The height is undefined for a partition that is at its start. */
 export type Heights = ReadonlyArray<Height | undefined> & {
   /**

@@ -32,7 +32,7 @@ import type { PROVE_OPTIONS } from './read-options.js'
 import type { ReaderContext } from './read-plan.js'
 
 type ProvedRange = Pick<
-  ReturnType<typeof PROVE_OPTIONS.of>,
+  ReturnType<typeof PROVE_OPTIONS.of> & { readonly count: number },
   'height' | 'count' | 'token' | 'receipt' | 'producer' | 'signal'
 >
 

@@ -1,11 +1,13 @@
 /** The options of calls that read. */
 import { InvalidArgumentError } from '../../base/errors.js'
-import { abortSignal, callback, flag, milliseconds, objectWith, Options, whole } from '../../base/options.js'
+import { abortSignal, callback, flag, listOf, milliseconds, objectWith, Options, whole } from '../../base/options.js'
 import { height, heightOrToken, peer, place, recordKey, token, trust } from '../validators.js'
 import { AUTHOR_TABLE, authors } from '../authors/author-options.js'
+import { whereOption } from '../selection.js'
+import type { Where } from '../selection.js'
 import type { OptionTable } from '../../base/options.js'
 import type { Height, Receipt } from '../../chain/index.js'
-import type { AppendResult } from '../write/acked-frame.js'
+import type { ListAppendResult } from '../write/acked-frame.js'
 import type { RecordData } from '../write/block-data.js'
 import type { From, Trust } from '../validators.js'
 import type { AuthorOptions, AuthorsOption } from '../authors/author-options.js'
@@ -69,10 +71,25 @@ export interface StreamOptions extends ReadOptions {
    * @default all blocks
    */
   readonly key?: NonNullable<RecordData['key']>
+  /**
+   * reads only the records that match, such as `{ headers: { customer: 'c7' } }`. A majority of the shards confirms that
+   * none is missing. `last` and `limit` count only these records. It can't be combined with `key`
+   * @default all blocks
+   */
+  readonly where?: Where
 }
 
-/** the option `key` of a read */
-export const keyToRead = recordKey.notUndefined('read the records of all keys')
+/** the options by which `stream` selects records */
+export const SELECT_TABLE = {
+  key: recordKey.notUndefined('read the records of all keys'),
+  where: whereOption.notUndefined('read all records')
+}
+
+/** Returns true if a read has to use the nodes' indexes. */
+export function isSelecting (options: StreamOptions | undefined): boolean {
+  return options?.key != null || options?.where != null
+}
+
 /** what a read does without the option `until` */
 export const TO_THE_END = 'read to the end'
 
@@ -92,7 +109,7 @@ export const READ_TABLE = {
 } satisfies OptionTable<ReadOptions>
 
 /** options of `stream`, `batches` and `frames` */
-export const STREAM_OPTIONS = new Options('stream', { ...READ_TABLE, key: keyToRead })
+export const STREAM_OPTIONS = new Options('stream', { ...READ_TABLE, ...SELECT_TABLE })
 export const BATCHES_OPTIONS = new Options('batches', READ_TABLE)
 export const FRAMES_OPTIONS = new Options('frames', READ_TABLE)
 
@@ -248,7 +265,7 @@ export const VERIFY_OPTIONS = new Options(
 )
 
 /** The fields of an append's result, all optional, so that such a result can be passed to `prove`. */
-type OfAppended = Partial<AppendResult>
+type OfAppended = Partial<Omit<ListAppendResult, 'partition'>>
 
 /** The blocks to prove: the result of an append with `proof: true`, or a range of heights. */
 export interface ProveOptions extends OfAppended {
@@ -257,7 +274,7 @@ export interface ProveOptions extends OfAppended {
   /**
    * The number of blocks to prove, including control blocks such as seals. A proof ends at the end of a segment at the
    * latest. To prove the remaining blocks, request another proof from the height `to` of the returned proof.
-   * @default 1
+   * @default 1, or for the result of appending a list, the number of its `tokens`
    */
   readonly count?: number | undefined
   /** include only the data of blocks with this producer id in the proof @default all */
@@ -274,7 +291,8 @@ export const PROVE_OPTIONS = new Options(
   'prove',
   {
     height: height.needed,
-    count: whole(0).or(1),
+    count: whole(0),
+    tokens: listOf(token).notUndefined('prove one block'),
     producer: objectWith<Uint8Array>('16 bytes', 'byteLength').notUndefined('include the data of all producers'),
     token: token.notUndefined('prove whichever block has this height'),
     // The next three fields are accepted because an append's result has them. They aren't compared with the

@@ -20,6 +20,20 @@ export interface AppendResult {
   readonly receipt?: Receipt
 }
 
+/** The position of a block that was appended to a stream. */
+export interface StreamAppendResult extends AppendResult {
+  readonly partition: number
+}
+
+/**
+ * The result of appending a list. Its `token` and `height` are those of the first block, and the other blocks have the
+ * following heights.
+ */
+export interface ListAppendResult extends StreamAppendResult {
+  /** the token of each block. If `repeated` is true, it only has the token of the first record */
+  readonly tokens: readonly string[]
+}
+
 /**
  * Consecutive acknowledged blocks, as passed to `onAck`: usually a frame. Blocks that an earlier writer of the same
  * name had already written are returned with their original positions. Tokens are computed on demand.

@@ -22,9 +22,12 @@ import {
   BusyError,
   ClosedError,
   DeadlineError,
+  InvalidArgumentError,
   KeyConflictError,
   LostBlocksError,
+  MalformedRecordError,
   MasterReplacedError,
+  NotAllowedError,
   NotMasterError,
   OverloadedError,
   PartitionsChangedError,
@@ -34,7 +37,8 @@ import {
   RepeatedIdsError,
   SequenceGapError,
   StreamNotFoundError,
-  TailMismatchError
+  TailMismatchError,
+  UpgradeNeededError
 } from '../../base/errors.js'
 import { DELAY_MS_MAX } from '../../base/clock.js'
 import { isInvalidData, reportInvalidData } from '../read/invalid-data.js'
@@ -116,6 +120,12 @@ export interface QueuedAppend {
   readonly ackTimeoutMs: number
   readonly expectTail?: Uint8Array | 'empty'
   readonly expectKey?: AppendRequest['expectKey']
+  readonly ifNone?: AppendRequest['ifNone']
+  /**
+   * true if the frame must not be split. The caller sends no other frame before this one is answered, so a refusal of
+   * the frame's content doesn't end the queue
+   */
+  readonly isWhole?: boolean
   /** true if the caller handles a `RepeatedIdsError`, and sends no other frame before this one is answered */
   readonly hasIds?: boolean | undefined
   readonly proof?: boolean
@@ -153,7 +163,7 @@ interface Entry extends QueuedAppend, PendingAppend {
    * went. A master that has forgotten the producer searches the stream for the producer from this height on.
    */
   mayBeFrom?: Height
-  /** true if the frame's first block is sent alone, to introduce the producer to a master that has forgotten it */
+  /** true if the next request has to introduce the producer to a master that has forgotten it */
   introduces: boolean
   /** with `ack: 'all'` and a proof: the shards whose signatures a receipt lacks */
   missing?: readonly string[]
@@ -199,6 +209,8 @@ const REFUSALS = [
   QuotaError,
   SequenceGapError
 ]
+/** errors with which a master refuses a frame because of one of its records or conditions */
+const OF_CONTENT = [InvalidArgumentError, MalformedRecordError, NotAllowedError, UpgradeNeededError]
 /** errors with which the master may reject a frame only because an earlier frame wasn't written completely */
 const OUT_OF_ORDER = [PartitionsChangedError, ProducerForgottenError, SequenceGapError]
 
@@ -442,7 +454,7 @@ export class AppendQueue {
 
     const { connector, stream } = this.#context
     const { introduces, packing, ack, ackTimeoutMs, expectTail, expectKey, proof, traceparent } = entry
-    const { frame, follows } = introduces ? introduction(entry.frame) : entry
+    const { frame, follows } = introduces ? introduction(entry) : entry
     // A master in this process writes the frame's height, time and hashes directly into the bytes that it is passed. So
     // it gets a copy of the frame, and the original stays unchanged for a retry.
     const own = connector.isLocal(link.master.peer.peerId) ? new Frame(new Uint8Array(frame.bytes)) : frame
@@ -460,6 +472,7 @@ export class AppendQueue {
       timeoutMs: Math.min(DELAY_MS_MAX, Math.max(1, Math.ceil(entry.leftMs()))),
       expectTail,
       expectKey,
+      ifNone: entry.ifNone,
       hasIds: entry.hasIds,
       proof,
       traceparent,
@@ -474,7 +487,7 @@ export class AppendQueue {
     }
     link.session.append(request).then(
       result => {
-        const ack = introduces ? { ...result, count: 1 } : result
+        const ack = introduces ? { ...result, count: frame.count } : result
         if (link.verifying == null && proof !== true && this.#verifier.isPlausible(ack, link.master.peer.peerId)) {
           this.#onAck(link, entry, ack)
         } else {
@@ -611,6 +624,8 @@ export class AppendQueue {
     this.#context.sessions.heard(link.session, this.#options.clock.nowMs())
     this.#armWatch(link)
 
+    const isContentRefused = entry.isWhole === true && !entry.mayBeWritten &&
+      OF_CONTENT.some(refusal => err instanceof refusal) && !isRetryableForKnownStream(err)
     entry.mayBeWritten ||= err instanceof MasterReplacedError || !REFUSALS.some(refusal => err instanceof refusal)
     if (entry.mayBeWritten && !(err instanceof BusyError)) {
       entry.mayBeFrom ??= link.master.baseHeight
@@ -623,12 +638,12 @@ export class AppendQueue {
     ) {
       if (
         err instanceof AckTimeoutError || (err instanceof TailMismatchError && entry.expectTail != null) ||
-        (err instanceof KeyConflictError && entry.expectKey != null) ||
+        (err instanceof KeyConflictError && (entry.expectKey ?? entry.ifNone) != null) || isContentRefused ||
         (err instanceof RepeatedIdsError && entry.hasIds === true)
       ) {
         // These errors leave no gap in the sequence, so only this frame fails and the queue continues.
         this.#settle(entry, () => {
-          entry.reject(err)
+          entry.reject(err as Error)
         })
       } else if (err instanceof SequenceGapError && this.#options.continues === true && this.#last == null) {
         entry.follows = err.expected - 1
@@ -817,13 +832,14 @@ export class AppendQueue {
 
 /**
  * Creates the frame that introduces a producer to a master that doesn't know it. It has only the first block of
- * `frame`, states that block's sequence, and claims no earlier block of the producer.
+ * `frame`, unless that frame must stay whole. It states its sequences, and claims no earlier block of the producer.
  */
-function introduction (frame: Frame): { readonly frame: Frame, readonly follows: Sequence } {
+function introduction ({ frame, isWhole }: QueuedAppend): { readonly frame: Frame, readonly follows: Sequence } {
   const builder = new FrameBuilder({ producer: frame.producer, sequences: true, largeBytesMax: frame.length })
-  const first = new BlockCursor(frame)
-  first.next()
-  builder.add(first.data, first.sequence, first.salt)
+  const count = isWhole === true ? frame.count : 1
+  for (const block = new BlockCursor(frame); builder.count < count && block.next();) {
+    builder.add(block.data, block.sequence, block.salt)
+  }
 
   return { frame: builder.finish(), follows: 0 }
 }

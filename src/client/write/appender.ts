@@ -1,134 +1,92 @@
 import { onAbort, unlessAborted } from '../../base/abort.js'
-import { parseToken } from '../../chain/index.js'
-import {
-  ClosedError,
-  DeadlineError,
-  InvalidArgumentError,
-  KeyConflictError,
-  RepeatedIdsError,
-  TailMismatchError
-} from '../../base/errors.js'
-import { repeatsIn } from '../../protocols/append/repeated-ids.js'
+import { ID_HEADER } from '../../chain/index.js'
+import { CatenaryError, ClosedError, DeadlineError, InvalidArgumentError } from '../../base/errors.js'
+import { parseHeights } from '../partitions/position.js'
 import { isRetryable } from '../routing/attempts.js'
+import { selectionOf } from '../selection.js'
 import { resultIn } from './acked-frame.js'
+import { isPlainCall } from './append-call.js'
 import { bytesFor } from './block-data.js'
-import { hasValidId, IdWriter, resultOfRepeat, withId, withReceipt } from './id-writer.js'
+import { hasValidId, withId } from './record-ids.js'
+import { SharedWriter } from './shared-writer.js'
 import { APPEND_OPTIONS, checkCondition, checkProvable } from './write-options.js'
 import { mustSign, stamped } from '../authors/signing.js'
 import type { Clock } from '../../base/clock.js'
 import type { Settings } from '../../chain/index.js'
-import type { AppendResult } from './acked-frame.js'
-import type { QueuedAppend } from './append-queue.js'
+import type { KeyCondition } from '../../protocols/append/service.js'
+import type { AppendResult, ListAppendResult, StreamAppendResult } from './acked-frame.js'
+import type { AppendCall, CheckedAppend } from './append-call.js'
 import type { BlockData, ToBytes } from './block-data.js'
-import type { IdTarget, IdWriterOptions } from './id-writer.js'
-import type { AppendOptions } from './write-options.js'
+import type { SharedTarget, SharedWriterOptions } from './shared-writer.js'
+import type { AppendOptions, IfNone } from './write-options.js'
 import type { Writer } from './writer.js'
 import type { StampContext } from '../authors/signing.js'
 import type { ClientContext } from '../client-context.js'
 
-export type CheckedAppend = ReturnType<typeof APPEND_OPTIONS.of> & { readonly hasIds?: boolean }
-
-/** Consecutive appends with ids. They run concurrently, and take one turn together among the other appends. */
-interface IdRun {
-  /** the value of `#alone` as long as no other append was called after them */
+/** Consecutive calls of the `SharedWriter`. They run concurrently, and take one turn among the other appends. */
+interface SharedRun {
+  /** the value of `#lastTurn` as long as no other append was called after them */
   readonly turn: Promise<unknown> | undefined
-  readonly begun: Promise<IdWriter>
+  readonly begun: Promise<SharedWriter>
   readonly end: () => void
-  appends: number
+  /** the number of calls without a result */
+  calls: number
+  /** how many of those are plain appends, which only take part to keep their place in the order */
+  plainCalls: number
 }
 
 /** What an appender needs of its writer. */
 type Appending = Pick<Writer, 'failure' | 'close' | 'pendingBytes'> & { flush(): Promise<void> }
 
 /** The functions with which an appender writes to one partition, or to all partitions of a stream. */
-export interface Sender<W extends Appending, O extends CheckedAppend, R> {
+export interface Sender<W extends Appending, R> {
   /** @throws {InvalidArgumentError} naming the invalid option */
-  check(options: AppendOptions | undefined): O
+  check(options: AppendOptions | undefined): CheckedAppend
   makeWriter(): W
-  send(writer: W, data: Uint8Array, options: O): Promise<R>
-  /** Sends an append with a condition. It is only called while the writer has no other append in flight. */
-  sendIf(writer: W, data: Uint8Array, options: O): Promise<R>
-  readonly idRoutes: IdWriterOptions['routes']
-  /** Sends an append with an id and without a condition. */
-  sendWithId(writer: IdWriter, data: Uint8Array, options: O): Promise<R>
+  /** Sends a plain append: a single block without an id or a condition. */
+  send(writer: W, data: Uint8Array, options: AppendCall['options']): Promise<R>
+  readonly routes: SharedWriterOptions['routes']
+  /** Converts a result of the `SharedWriter` to the form that `send` returns. */
+  resultOf(shared: StreamAppendResult): R
 }
 
-export type PartitionAppender = Appender<Writer, CheckedAppend, AppendResult>
-export type PartitionSender = Sender<Writer, CheckedAppend, AppendResult>
+export type PartitionAppender = Appender<Writer, AppendResult>
 
-/** @param isEmpty - returns true if the partition has no data */
-export function partitionSender (
-  target: IdTarget,
-  makeWriter: () => Writer,
-  isEmpty: () => Promise<boolean>
-): PartitionSender {
-  const sendIf = async (writer: Writer, data: Uint8Array, options: CheckedAppend): Promise<AppendResult> => {
-    const { ack, ackTimeoutMs, proof, expectTail, ifHeight, hasIds, sign } = options
-    const condition: Pick<QueuedAppend, 'expectTail' | 'expectKey'> = expectTail == null
-      ? { expectKey: ifHeight ?? 'absent' }
-      : { expectTail: expectTail === 'empty' ? expectTail : parseToken(expectTail).block }
-    const pending = writer.addExpecting([data], { ...condition, ack, ackTimeoutMs, proof, hasIds, sign })
-    try {
-      const result = resultIn(await pending.acked, 0)
-      return hasIds === true ? { ...result, repeated: false } : result
-    } catch (err) {
-      if (err instanceof RepeatedIdsError) {
-        writer.takeBack()
-        const { partition: _, ...result } = resultOfRepeat(repeatsIn(err, 1).get(0)!)
-        return proof ? await withReceipt(result, data, target) : result
-      }
-      if (err instanceof KeyConflictError) {
-        writer.takeBack()
-      } else if (err instanceof TailMismatchError) {
-        writer.takeBack()
-        if (expectTail === 'empty' && await isEmpty().catch(() => false)) {
-          // All blocks were trimmed, so the stream counts as empty. The master still knows the last trimmed block as
-          // its tail, so the append is repeated with that block's token as `expectTail`.
-          return await sendIf(writer, data, { ...options, expectTail: err.tail })
-        }
-      }
-      throw err
-    }
-  }
-
+export function partitionSender (target: SharedTarget): Sender<Writer, AppendResult> {
   return {
     check: options => APPEND_OPTIONS.of(options),
-    makeWriter,
+    makeWriter: () => target.appendingWriter(undefined),
     async send (writer, data, options) {
       const { pending: queued, index } = writer.add(data, options)
       const { acked } = await queued
 
       return resultIn(await acked, index)
     },
-    sendIf,
-    idRoutes: async () => ({ targets: [target], fixed: 0 }),
-    async sendWithId (writer, data, options) {
-      const { partition: _, ...result } = await writer.append(data, options)
-
-      return result
-    }
+    routes: async () => ({ targets: [target], fixed: target.settings.partition ?? 0 }),
+    resultOf: ({ partition: _, ...result }) => result
   }
 }
 
 /**
- * Implements `append`. It sends all calls, in order, through one writer, so that they get sequence numbers and are safe
- * to retry. After a failure, the next call gets a new writer with another producer name.
+ * Implements `append`. Plain appends go through a pipelined writer, and all others through a `SharedWriter`. The two
+ * take turns, so that all calls keep their order. Both number their blocks, which makes them safe to retry. After a
+ * failure, the next call gets a new writer with another producer name.
  */
-export class Appender<W extends Appending, O extends CheckedAppend, R> {
-  readonly #sender: Sender<W, O, R>
+export class Appender<W extends Appending, R> {
+  readonly #sender: Sender<W, R>
   readonly #toBytes: ToBytes
   readonly #hasRecords: boolean
   readonly #settings: Settings
   readonly #context: StampContext
   readonly #clock: Clock
-  readonly #tracer: IdWriterOptions['tracer']
+  readonly #tracer: SharedWriterOptions['tracer']
   /** time limit for one append, in ms */
   readonly #deadlineMs: number
   #writer: W | undefined
-  #idWriter: IdWriter | undefined
-  #idRun: IdRun | undefined
-  /** settles after the last queued append with a condition. Such an append must be the only one in flight */
-  #alone: Promise<unknown> | undefined
+  #sharedWriter: SharedWriter | undefined
+  #run: SharedRun | undefined
+  /** settles after the last turn that is queued; undefined if there is none */
+  #lastTurn: Promise<unknown> | undefined
   /** when an append that had to wait for its turn was last written or definitely rejected */
   #answeredMs = -Infinity
   /**
@@ -140,7 +98,7 @@ export class Appender<W extends Appending, O extends CheckedAppend, R> {
   #givenUp = -1
 
   constructor (
-    sender: Sender<W, O, R>,
+    sender: Sender<W, R>,
     settings: Settings,
     context: Pick<ClientContext, 'connector' | 'options'>
   ) {
@@ -159,28 +117,89 @@ export class Appender<W extends Appending, O extends CheckedAppend, R> {
 
   /** true if no append waits for its answer */
   get isIdle (): boolean {
-    return this.#alone == null && (this.#writer?.failure != null || (this.#writer?.pendingBytes ?? 0) === 0)
+    return this.#lastTurn == null && (this.#writer?.failure != null || (this.#writer?.pendingBytes ?? 0) === 0)
   }
 
   /** Appends the data as it is at the moment of the call. */
   async append (data: BlockData, options: AppendOptions | undefined): Promise<R> {
-    const checked = this.#sender.check(options)
-    const { id, signal } = checked
-    checkCondition('append', options)
+    const call = this.#callOf([this.#toBytes(data)], options)
+
+    return unlessAborted(this.#appendOne(call), call.options.signal)
+  }
+
+  /**
+   * Appends all items of a list, or none of them.
+   *
+   * @param prepare - checks and converts an item
+   */
+  async appendList (
+    list: readonly unknown[],
+    prepare: (item: unknown) => BlockData,
+    options: AppendOptions | undefined
+  ): Promise<ListAppendResult> {
+    if (list.length === 0) {
+      throw new InvalidArgumentError('append: the list is empty. Give it at least one item')
+    }
+    const blocks = Array.from(list, (item, index) => {
+      try {
+        return this.#toBytes(prepare(item))
+      } catch (err) {
+        if (err instanceof CatenaryError) {
+          err.message = `Item ${index} of the list: ${err.message}`
+        }
+        throw err
+      }
+    })
+    const call = this.#callOf(blocks, options)
+    const results = await unlessAborted(this.#appendShared(call), call.options.signal)
+
+    return { ...results[0]!, tokens: results.map(({ token }) => token) }
+  }
+
+  /** Appends the finished records of a transaction if all its conditions hold, and returns their positions. */
+  async appendTransaction (
+    blocks: readonly Uint8Array[],
+    keyConditions: readonly KeyCondition[],
+    signal: AbortSignal | undefined
+  ): Promise<AppendResult[]> {
+    const options = APPEND_OPTIONS.of({ signal })
+    const call = { blocks, hasRecords: this.#hasRecords, hasId: false, keyConditions, isTransaction: true, options }
+
+    return await unlessAborted(this.#appendShared(call), signal)
+  }
+
+  /** Checks a call's options, and gives its records their id and their stamps. It may modify the list `blocks`. */
+  #callOf (blocks: Uint8Array[], given: AppendOptions | undefined): AppendCall {
+    const options = checkProvable(this.#sender.check(given))
+    const { id, ifHeight, ifAbsent, ifNone, signal } = options
+    const hasRecords = this.#hasRecords
+    checkCondition('append', given)
     signal?.throwIfAborted()
 
-    if (id != null && !this.#hasRecords) {
+    if (id != null) {
+      if (!hasRecords) {
+        throw new InvalidArgumentError(
+          "append: an id is a header of a record, but the stream holds bytes. Create the stream with content: 'records'"
+        )
+      }
+      blocks[0] = withId(blocks[0]!, id)
+    }
+    const lastWithId = hasRecords ? blocks.findLastIndex(hasValidId) : -1
+    if (lastWithId > 0) {
       throw new InvalidArgumentError(
-        "append: an id is a header of a record, but the stream holds bytes. Create the stream with content: 'records'"
+        `append: item ${lastWithId} of the list has the header ${ID_HEADER}. A list has one id, which belongs to its first record`
       )
     }
-    const bytes = this.#toBytes(data)
-    const record = id == null ? bytes : withId(bytes, id)
-    if (mustSign(checked, this.#settings)) {
-      return unlessAborted(this.#append(stamped(record, this.#context), { ...checked, sign: true }), signal)
-    }
+    const sign = mustSign(options, this.#settings)
 
-    return unlessAborted(this.#append(record, checked), signal)
+    return {
+      blocks: sign ? blocks.map(record => stamped(record, this.#context)) : blocks,
+      hasRecords,
+      hasId: lastWithId === 0,
+      keyConditions: ifHeight != null || ifAbsent ? [{ index: 0, height: ifHeight }] : [],
+      ifNone: ifNone && checkedIfNone(ifNone),
+      options: sign ? { ...options, sign } : options
+    }
   }
 
   /**
@@ -192,113 +211,100 @@ export class Appender<W extends Appending, O extends CheckedAppend, R> {
     const stop = onAbort(signal, () => {
       this.#givenUp = Math.max(this.#givenUp, generation)
       this.#writer?.close({ signal }).catch(() => {/* each failed append reports its own error */})
-      this.#endIdWriter()
+      this.#endSharedWriter()
     })
 
     // `close` takes its turn like an append, because other callers may keep appending to the same stream meanwhile.
-    const closed = (this.#alone ?? Promise.resolve()).then(async () => {
+    const closed = (this.#lastTurn ?? Promise.resolve()).then(async () => {
       await this.#writer?.close({ signal }).catch(() => {
         // The caller of each failed append has received its error.
       })
       this.#writer = undefined // This releases the writer's last frame.
-      this.#endIdWriter()
+      this.#endSharedWriter()
     })
-    this.#alone = closed
+    this.#lastTurn = closed
 
     try {
       await closed
     } finally {
       stop()
-      if (this.#alone === closed) {
-        this.#alone = undefined
+      if (this.#lastTurn === closed) {
+        this.#lastTurn = undefined
       }
     }
   }
 
-  async #append (data: Uint8Array, options: O): Promise<R> {
-    const { expectTail, ifHeight, ifAbsent, signal } = checkProvable(options)
+  async #appendOne (call: AppendCall): Promise<R> {
+    const run = this.#openRun()
+    // If each plain append between two conditional ones took a turn of its own, none of them would share a frame.
+    if (!isPlainCall(call) || (run != null && run.calls > run.plainCalls)) {
+      const [result] = await this.#appendShared(call)
+      return this.#sender.resultOf(result!)
+    }
+    const { blocks, options } = call
     const generation = this.#generation
-    const hasIds = this.#hasRecords && hasValidId(data)
-    if (expectTail != null || ifHeight != null || ifAbsent) {
-      const copy = Uint8Array.from(data)
-      return await this.alone(signal, async writer => await this.#sender.sendIf(writer, copy, { ...options, hasIds }))
+    if (this.#lastTurn == null) {
+      return this.#sender.send(this.#current(generation), blocks[0]!, options)
     }
-    if (hasIds) {
-      return await this.#appendWithId(options.id == null ? Uint8Array.from(data) : data, options)
-    }
-    if (this.#alone != null) {
-      const copy = Uint8Array.from(data)
-      // The next append may start as soon as the writer has accepted this block. The promise of the acknowledgement is
-      // wrapped in an object, because `#takeTurn` would otherwise wait for it too.
-      const { written } = await this.#takeTurn(signal, async () => {
-        const written = this.#appendShared(copy, options, generation)
-        written.catch(() => {/* thrown below */})
-        return { written }
-      })
-      return await written
-    }
+    const copy = new Uint8Array(blocks[0]!)
+    // The next append may start as soon as the writer has accepted this block. The promise of the acknowledgement is
+    // wrapped in an object, because `#takeTurn` would otherwise wait for it too.
+    const { written } = await this.#takeTurn(options.signal, async () => {
+      const written = this.#sender.send(this.#current(generation), copy, options)
+      written.catch(() => {/* thrown below */})
+      return { written }
+    })
 
-    return this.#appendShared(data, options, generation)
+    return await written
   }
 
-  async #appendWithId (data: Uint8Array, options: O): Promise<R> {
-    if (this.#idRun == null || this.#idRun.appends === 0 || this.#idRun.turn !== this.#alone) {
-      this.#idRun = this.#beginIdRun()
-    }
-    const run = this.#idRun
-    run.appends++
+  async #appendShared (call: AppendCall): Promise<StreamAppendResult[]> {
+    const copy = { ...call, blocks: call.blocks.map(data => new Uint8Array(data)) }
+    const plainCalls = Number(isPlainCall(call))
+    const run = this.#openRun() ?? this.#beginRun()
+    this.#run = run
+    run.calls++
+    run.plainCalls += plainCalls
     try {
       const writer = await run.begun
-      options.signal?.throwIfAborted()
-      return await this.#sender.sendWithId(writer, data, options)
+      return await writer.append(copy)
     } finally {
-      run.appends--
-      if (run.appends === 0) {
+      run.calls--
+      run.plainCalls -= plainCalls
+      if (run.calls === 0) {
         run.end()
       }
     }
   }
 
-  #beginIdRun (): IdRun {
+  /** Returns the run that a call can join without overtaking an earlier call, if there is one. */
+  #openRun (): SharedRun | undefined {
+    const run = this.#run
+
+    return run != null && run.calls > 0 && run.turn === this.#lastTurn ? run : undefined
+  }
+
+  #beginRun (): SharedRun {
     const generation = this.#generation
-    const begun = Promise.withResolvers<IdWriter>()
+    const begun = Promise.withResolvers<SharedWriter>()
     const ended = Promise.withResolvers<void>()
     this.#takeTurn(undefined, async () => {
       await this.#writer?.flush().catch(() => {
         // The caller of each failed append has received its error.
       })
       this.#checkNotGivenUp(generation)
-      this.#idWriter ??= new IdWriter({ routes: this.#sender.idRoutes, clock: this.#clock, tracer: this.#tracer })
-      begun.resolve(this.#idWriter)
+      this.#sharedWriter ??= new SharedWriter({ routes: this.#sender.routes, clock: this.#clock, tracer: this.#tracer })
+      begun.resolve(this.#sharedWriter)
       await ended.promise
     }).catch(begun.reject)
 
-    return { turn: this.#alone, begun: begun.promise, end: ended.resolve, appends: 0 }
+    return { turn: this.#lastTurn, begun: begun.promise, end: ended.resolve, calls: 0, plainCalls: 0 }
   }
 
-  #endIdWriter (): void {
-    this.#idWriter?.abort(new ClosedError('closed before it was acknowledged: it may have been written'))
-    this.#idWriter = undefined
-    this.#idRun = undefined
-  }
-
-  async #appendShared (data: Uint8Array, options: O, generation: number): Promise<R> {
-    return await this.#sender.send(this.#current(generation), data, options)
-  }
-
-  /**
-   * Calls `send` while the writer has no other append in flight. If the master rejects the append's condition, no later
-   * block has a sequence yet, so the rejection leaves no gap in the producer's sequences.
-   */
-  async alone<T> (signal: AbortSignal | undefined, send: (writer: W) => Promise<T>): Promise<T> {
-    const generation = this.#generation
-
-    return await this.#takeTurn(signal, async () => {
-      await this.#current(generation).flush().catch(() => {
-        // The caller of each failed append has received its error; a failed writer is replaced below.
-      })
-      return await send(this.#current(generation))
-    })
+  #endSharedWriter (): void {
+    this.#sharedWriter?.abort(new ClosedError('closed before it was acknowledged: it may have been written'))
+    this.#sharedWriter = undefined
+    this.#run = undefined
   }
 
   /**
@@ -309,7 +315,7 @@ export class Appender<W extends Appending, O extends CheckedAppend, R> {
    */
   async #takeTurn<T> (signal: AbortSignal | undefined, append: () => Promise<T>): Promise<T> {
     const calledMs = this.#clock.nowMs()
-    const turn = (this.#alone ?? Promise.resolve()).then(async () => {
+    const turn = (this.#lastTurn ?? Promise.resolve()).then(async () => {
       signal?.throwIfAborted() // The append wasn't sent yet, so an abort can still cancel it.
       if (this.#clock.nowMs() - Math.max(calledMs, this.#answeredMs) >= this.#deadlineMs) {
         throw new DeadlineError(`not sent: the previous append timed out after ${this.#deadlineMs} ms`)
@@ -320,11 +326,11 @@ export class Appender<W extends Appending, O extends CheckedAppend, R> {
       if (isAnswered) {
         this.#answeredMs = this.#clock.nowMs()
       }
-      if (this.#alone === settled) {
-        this.#alone = undefined
+      if (this.#lastTurn === settled) {
+        this.#lastTurn = undefined
       }
     })
-    this.#alone = settled
+    this.#lastTurn = settled
 
     return turn
   }
@@ -347,5 +353,12 @@ export class Appender<W extends Appending, O extends CheckedAppend, R> {
     if (generation <= this.#givenUp) {
       throw new ClosedError('not written: closed before it was sent')
     }
+  }
+}
+
+function checkedIfNone ({ where, from = 0 }: IfNone): AppendCall['ifNone'] {
+  return {
+    selection: selectionOf(where, 'append: ifNone: where'),
+    from: typeof from === 'number' ? from : parseHeights(from)!
   }
 }

@@ -10,11 +10,11 @@ function leftOut (): never {
 }
 
 export {
-  leftOut as AppendingWriter,
   leftOut as AppendQueue,
   leftOut as compact,
   leftOut as Delivery,
   leftOut as eraseKey,
+  leftOut as eraseWhere,
   leftOut as findCopies,
   leftOut as isOpen,
   leftOut as settleAfter,
@@ -30,7 +30,7 @@ export {
   leftOut as StreamWriter,
   leftOut as OpenTelemetryTracer,
   leftOut as Pipeline,
-  leftOut as readByKey,
+  leftOut as SharedWriter,
   leftOut as Table,
   leftOut as RecoverCall,
   leftOut as RecoverResult,

@@ -2,10 +2,11 @@
 import { systemClock } from '../../base/clock.js'
 import { fromText, toHex } from '../../chain/index.js'
 import { partitionOfKey } from '../../chain/partitioner.js'
-import { KeyFinder } from '../../client/read/key-finder.js'
+import { blocksOfPage, KeyFinder } from '../../client/read/key-finder.js'
 import { checkPlacedKeys } from '../../protocols/find/service.js'
 import { TableWatch } from '../../features/tables/client/table-watch.js'
 import { rowOf } from './rows.js'
+import { keyTerm } from '../../chain/selector.js'
 import type { Stream } from '../../api/stream.js'
 import type { BlockRow, TableValues } from '../messages.js'
 import type { StreamBlock } from '../../client/read/block.js'
@@ -37,9 +38,10 @@ export async function watchValues (
   }
   checkPlacedKeys(text === '' ? [] : stream.parts.all)
   const { context } = stream.parts.at(partitionOfKey(prefix, stream.parts.count))
-  const query = { key: prefix, from: 0, limit: 1, newestFirst: true, fresh: true, trust: 'majority' } as const
+  const selector = [[keyTerm(prefix)]]
+  const query = { selector, from: 0, limit: 1, newestFirst: true, fresh: true, trust: 'majority' } as const
   for (; !signal.aborted; await systemClock.delay(3 * UPDATE_MS, signal)) {
-    const { blocks = [] } = text === '' ? {} : await new KeyFinder(context, query).find(signal)
+    const blocks = text === '' ? [] : blocksOfPage(await new KeyFinder(context, query).find(signal))
     send({
       keys: undefined,
       rows: blocks.map(block => rowOf(block, true, 'verified')).filter(row => row.absent == null)

@@ -9,7 +9,7 @@ import { recordKey } from '../../../client/validators.js'
 import { bytesFor } from '../../../client/write/block-data.js'
 import { checkUpdate } from '../../../client/write/typed-values.js'
 import { checkCondition } from '../../../client/write/write-options.js'
-import { KeyFinder } from '../../../client/read/key-finder.js'
+import { blocksOfPage, KeyFinder } from '../../../client/read/key-finder.js'
 import { checkPlacedKeys } from '../../../protocols/find/service.js'
 import { TABLE_OPTIONS } from './table-options.js'
 import { TableQueue } from './table-queue.js'
@@ -17,12 +17,12 @@ import { TableView } from './table-view.js'
 import { TableWatch } from './table-watch.js'
 import { destinationOf, inSpan } from '../../../base/tracer.js'
 import { onlyGiven } from '../../../base/undefined-options.js'
+import { selectionOfKey } from '../../../client/selection.js'
 import type { Proof } from '../../../chain/index.js'
 import type { ClientContext } from '../../../client/client-context.js'
 import type { CloseOptions } from '../../../client/closing.js'
-import type { Read } from '../../../client/partitions/partitioned-reader.js'
 import type { Partitions } from '../../../client/partitions/partitions.js'
-import type { Heights } from '../../../client/partitions/position.js'
+import type { Heights, Read } from '../../../client/partitions/position.js'
 import type { PartitionAppender } from '../../../client/write/appender.js'
 import type { StreamBlock } from '../../../client/read/block.js'
 import type { ProveOptions } from '../../../client/read/read-options.js'
@@ -349,13 +349,14 @@ export class Table<T = unknown, In = InputOf<T>> {
     const { context } = part.stream
     const seeksPrevious = authors != null && part.stream.settings.compact == null
     const limit = seeksPrevious ? 2 : 1
-    const finder = new KeyFinder(context, { key, from: 0, limit, newestFirst: true, fresh, trust })
-    const { blocks: [block, previous] } = await context.calls.run(signal, async signal => await finder.find(signal))
+    const { selector } = selectionOfKey(key)
+    const finder = new KeyFinder(context, { selector, from: 0, limit, newestFirst: true, fresh, trust })
+    const [block, previous] = blocksOfPage(await context.calls.run(signal, async signal => await finder.find(signal)))
     // If a tombstone is all that is left of a key, the key is absent whether the tombstone's author is accepted or not.
     // That doesn't hold in a compacted stream, where a forged tombstone may have displaced the key's value.
     const isAbsent = seeksPrevious && block?.record().value == null && previous == null
     if (block != null && authors != null && !isAbsent) {
-      const check = part.stream.authors.checkFor({ authors, trust, key })
+      const check = part.stream.authors.checkFor({ authors, trust, selector })
       await context.calls.run(signal, async signal => await check.demand(block, signal))
     }
     if (block?.record().value == null) {

@@ -184,7 +184,8 @@ export class Transactions {
     const { calls, options: { clock } } = this.#context
     const frame = tx.conditional()
     if (frame != null) {
-      return new Map([[frame.table.id, await frame.table.appendAll(frame.records, frame.conditions, signal)]])
+      const results = await frame.table.openAppender().appendTransaction(frame.records, frame.conditions, signal)
+      return new Map([[frame.table.id, results.at(-1)!.height + 1]])
     }
     this.#own ??= Math.floor(clock.random() * TRANSACTION_STREAMS.length)
     const { acks } = tx

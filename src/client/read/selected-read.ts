@@ -1,0 +1,247 @@
+/** Implements `stream` with the option `key` or `where`, over all partitions that can have such records. */
+import { AnySignal } from '../../base/abort.js'
+import { ClosedError, InvalidArgumentError } from '../../base/errors.js'
+import { inParallel } from '../../base/in-parallel.js'
+import { Options } from '../../base/options.js'
+import { checkPlacedKeys } from '../../protocols/find/service.js'
+import { formatHeights, isHeights, needsPartition, position } from '../partitions/position.js'
+import { partitionsOfKeys, selectionOf, selectionOfKey } from '../selection.js'
+import { BlockGenerator } from './block-generator.js'
+import { checkedRange, checkStart, READ_TABLE, SELECT_TABLE, TO_THE_END } from './read-options.js'
+import type { Height } from '../../chain/index.js'
+import type { Selector } from '../../chain/selector.js'
+import type { AuthoredPartition, PartitionAuthors } from '../authors/partition-authors.js'
+import type { Calls } from '../calls.js'
+import type { ExactPosition, Heights, Place, Read } from '../partitions/position.js'
+import type { Schema } from '../schema.js'
+import type { StreamBlock } from './block.js'
+import type { KeyedSource, SelectedBatch } from './key-read.js'
+import type { StreamOptions } from './read-options.js'
+
+/** the most partitions that are searched concurrently, unless the read follows the stream */
+const SEARCHED_PARTITIONS_MAX = 16
+
+const SELECTED_OPTIONS = new Options('stream', {
+  ...READ_TABLE,
+  ...SELECT_TABLE,
+  from: position,
+  until: position.notUndefined(TO_THE_END)
+})
+
+type SelectedOptions = ReturnType<typeof SELECTED_OPTIONS.of>
+
+/** What the read needs of a partition. */
+export interface SelectablePartition
+  extends Pick<AuthoredPartition, 'settings' | 'select'>, Pick<KeyedSource, 'heightOf'>
+{
+  readonly context: { readonly calls: Calls }
+  readonly authors: PartitionAuthors
+}
+
+/**
+ * @param all - all partitions of a stream, or a single one
+ * @throws {InvalidArgumentError} naming the invalid option
+ */
+export function readSelected<V> (
+  all: readonly SelectablePartition[],
+  given: StreamOptions | undefined,
+  schema?: Schema
+): Read<StreamBlock<V>> {
+  const options = SELECTED_OPTIONS.of(given)
+  const { key, where, from, until } = options
+  if (key != null && where != null) {
+    throw new InvalidArgumentError("stream: key and where can't be combined. Put the key into each clause of where")
+  }
+  checkStart(options)
+  checkedRange({ from: isHeights(from) ? undefined : from, until: isHeights(until) ? undefined : until }, 'until')
+  const selection = key == null ? selectionOf(where, 'stream: where') : selectionOfKey(key)
+  const ofKeys = partitionsOfKeys(selection, all.length)
+  if (ofKeys != null) {
+    checkPlacedKeys(all)
+  }
+  const asked = ofKeys == null ? all : Array.from(ofKeys, index => all[index]!)
+  if (asked.length > 1) {
+    checkForSeveral(options)
+  }
+
+  return new SelectedBlocks(new SelectedReader<V>(asked, selection.selector, options, schema))
+}
+
+function checkForSeveral ({ from, until, after, last }: SelectedOptions): void {
+  const isOfOne = (place: Place | undefined): boolean =>
+    typeof place === 'number' || (typeof place === 'string' && place !== 'start' && place !== 'end')
+  if ([from, until, after].some(isOfOne)) {
+    throw needsPartition('stream: a height or a token')
+  }
+  if (last != null) {
+    throw needsPartition('stream: a read with both where and last')
+  }
+}
+
+interface SelectedItems<V> {
+  blocks(): Iterator<StreamBlock<V>, void, undefined>
+}
+
+class SelectedBlocks<V> extends BlockGenerator<StreamBlock<V>> {
+  readonly #reader: SelectedReader<V>
+
+  constructor (reader: SelectedReader<V>) {
+    super(reader.batches())
+    this.#reader = reader
+  }
+
+  get position (): ExactPosition | undefined {
+    return this.#reader.position()
+  }
+}
+
+class SelectedReader<V> {
+  readonly #partitions: readonly SelectablePartition[]
+  readonly #selector: Selector
+  readonly #options: SelectedOptions
+  readonly #schema: Schema | undefined
+  /** the height after everything that the caller has taken, by the number of the partition */
+  readonly #heights: Array<Height | undefined> = []
+  /** the number of blocks still to yield */
+  #left: number
+
+  constructor (
+    partitions: readonly SelectablePartition[],
+    selector: Selector,
+    options: SelectedOptions,
+    schema: Schema | undefined
+  ) {
+    this.#partitions = partitions
+    this.#selector = selector
+    this.#options = options
+    this.#schema = schema
+    this.#left = options.limit === 0 ? Infinity : options.limit
+  }
+
+  batches (): AsyncIterator<SelectedItems<V>> {
+    const first = this.#partitions[0]!
+
+    return first.context.calls.iterate(
+      this.#options.signal,
+      signal => this.#partitions.length === 1 ? this.#read(first, this.#options.from, signal) : this.#merge(signal)
+    )
+  }
+
+  position (): ExactPosition | undefined {
+    return this.#partitions.length === 1 || this.#heights.length === 0
+      ? this.#heights.at(-1)
+      : formatHeights(this.#heights)
+  }
+
+  async *#read (
+    partition: SelectablePartition,
+    start: Place | undefined,
+    signal: AbortSignal
+  ): AsyncGenerator<SelectedItems<V>, void, undefined> {
+    const { until: end, after, last, follow, fresh, node, trust, authors, onRejected } = this.#options
+    const selector = this.#selector
+    const number = numberOf(partition)
+    const from = isHeights(start) ? start[number] : start
+    const until = isHeights(end) ? end[number] ?? 0 : end
+    const horizon = (isHeights(start) ? start.horizons?.[number] : undefined) ?? this.#options.horizon
+    const limit = authors == null ? this.#options.limit : 0
+    let batches = partition.select(
+      selector,
+      { from, until, after, last, follow, limit, fresh, horizon, node, trust },
+      signal
+    )
+    if (authors != null) {
+      batches = partition.authors.ofSelected(batches, { authors, onRejected, trust, selector }, signal)
+    }
+    for await (const batch of batches) {
+      yield { blocks: () => this.#take(batch, number) }
+      if (this.#left === 0) {
+        return
+      }
+    }
+  }
+
+  /** Yields the blocks of a batch, and moves the position as the caller takes them. */
+  *#take ({ blocks, to }: SelectedBatch, partition: number): Generator<StreamBlock<V>, void, undefined> {
+    for (const block of blocks) {
+      if (this.#left === 0) {
+        return
+      }
+      this.#left--
+      this.#heights[partition] = block.height + 1
+      yield block.withSchema(this.#schema)
+    }
+    this.#heights[partition] = to
+  }
+
+  /** Yields the batches of all partitions as they arrive. */
+  async *#merge (outer: AbortSignal): AsyncGenerator<SelectedItems<V>, void, undefined> {
+    const reading = new AnySignal(outer)
+    try {
+      const starts = await this.#starts(reading.signal)
+      this.#heights.push(...starts)
+      const { from, follow } = this.#options
+      const reads = this.#partitions.map(one => this.#read(one, from instanceof Date ? from : starts, reading.signal))
+      for await (const batch of interleaved(reads, follow ? Infinity : SEARCHED_PARTITIONS_MAX)) {
+        yield batch
+        if (this.#left === 0) {
+          return
+        }
+      }
+    } finally {
+      reading.abort(new ClosedError('the read has ended'))
+    }
+  }
+
+  /** Returns where each partition's read begins, so that the position is right before all of them have answered. */
+  async #starts (signal: AbortSignal): Promise<Heights> {
+    const { from = 'start' } = this.#options
+    if (isHeights(from)) {
+      return from
+    }
+    const starts: Height[] = []
+    if (from !== 'start') {
+      await inParallel(this.#partitions, SEARCHED_PARTITIONS_MAX, async partition => {
+        starts[numberOf(partition)] = await partition.heightOf(from, { signal })
+      })
+    }
+
+    return starts
+  }
+}
+
+function numberOf ({ settings }: SelectablePartition): number {
+  return settings.partition ?? 0
+}
+
+/** Yields the values of all sources as they arrive, and reads at most `openMax` sources at a time. */
+async function* interleaved<T> (sources: ReadonlyArray<AsyncIterator<T>>, openMax: number): AsyncGenerator<T> {
+  const unopened = [...sources]
+  const settled: Array<{ readonly source: AsyncIterator<T>, readonly next: Promise<IteratorResult<T>> }> = []
+  let arrival = Promise.withResolvers<void>()
+  const pull = (source: AsyncIterator<T>): void => {
+    const next = source.next()
+    const arrive = (): void => {
+      settled.push({ source, next })
+      arrival.resolve()
+    }
+    next.then(arrive, arrive)
+  }
+
+  unopened.splice(0, openMax).forEach(pull)
+  for (let unfinished = sources.length; unfinished > 0;) {
+    if (settled.length === 0) {
+      arrival = Promise.withResolvers()
+      await arrival.promise
+    }
+    const { source, next } = settled.shift()!
+    const result = await next
+    if (result.done === true) {
+      unfinished--
+      unopened.splice(0, 1).forEach(pull)
+    } else {
+      yield result.value
+      pull(source)
+    }
+  }
+}

@@ -1,0 +1,124 @@
+import { onAbort } from '../../base/abort.js'
+import { InvalidArgumentError, UpgradeNeededError } from '../../base/errors.js'
+import { FOUND_MAX, REQUEST_TERMS_MAX } from '../../chain/pb/options.pb.js'
+import { countTerms, matches, SELECTORS_LEVEL } from '../../chain/selector.js'
+import { isOneKey, KeyFinder } from './key-finder.js'
+import type { Height } from '../../chain/index.js'
+import type { KeyPage, KeyQuery } from './key-finder.js'
+import type { ReaderContext } from './read-plan.js'
+
+/** the most reads in one search. Each of them is compared with every record of the answer */
+const SHARING_READS_MAX = 64
+
+/** The result of a search for the oldest records first. */
+export interface ForwardPage extends KeyPage {
+  /** the height below which a majority has confirmed that no other record matches */
+  readonly next: Height
+}
+
+interface WaitingSearch {
+  readonly query: KeyQuery
+  readonly signal: AbortSignal
+  readonly result: PromiseWithResolvers<ForwardPage>
+}
+
+/** Searches that differ only in their selectors. */
+interface SearchGroup {
+  readonly searches: WaitingSearch[]
+  terms: number
+}
+
+/**
+ * Sends the searches of one partition that begin in the same turn of the event loop as one search, and divides the
+ * records among them. A read never joins a search that was already sent, because it could miss an acknowledged record.
+ */
+export class SharedSearches {
+  readonly #context: ReaderContext
+  /** the groups that further searches may join, by their options */
+  readonly #open = new Map<string, SearchGroup>()
+  /** the cluster's level according to the last answer */
+  #level = 0
+
+  constructor (context: ReaderContext) {
+    this.#context = context
+  }
+
+  /** Finds the oldest records. If other reads have filled the page, it may have none although `hasMore` is true. */
+  find (query: KeyQuery, signal: AbortSignal): Promise<ForwardPage> {
+    const { selector, limit } = query
+    if (limit < FOUND_MAX || (this.#level < SELECTORS_LEVEL && isOneKey(selector))) {
+      return this.findAlone(query, signal)
+    }
+    const result = Promise.withResolvers<ForwardPage>()
+    const terms = countTerms(selector)
+    const group = this.#groupFor(query, terms)
+    group.searches.push({ query, signal, result })
+    group.terms += terms
+
+    return result.promise
+  }
+
+  async findAlone (query: KeyQuery, signal: AbortSignal): Promise<ForwardPage> {
+    const page = await new KeyFinder(this.#context, query).find(signal)
+    this.#level = page.level ?? 0
+
+    return { ...page, next: page.hasMore ? page.found.at(-1)!.survivor.height + 1 : page.end }
+  }
+
+  #groupFor ({ from, to, fresh, trust, node }: KeyQuery, terms: number): SearchGroup {
+    const name = `${from} ${to} ${fresh} ${trust} ${node}`
+    const open = this.#open.get(name)
+    if (open != null && open.searches.length < SHARING_READS_MAX && open.terms + terms <= REQUEST_TERMS_MAX) {
+      return open
+    }
+    const group: SearchGroup = { searches: [], terms: 0 }
+    this.#open.set(name, group)
+    this.#context.options.clock.defer(() => {
+      this.#open.delete(name)
+      if (group.searches.length === 1) {
+        this.#sendEach(group.searches)
+      } else {
+        void this.#sendTogether(group.searches)
+      }
+    })
+
+    return group
+  }
+
+  #sendEach (searches: readonly WaitingSearch[]): void {
+    for (const { query, signal, result } of searches) {
+      this.findAlone(query, signal).then(result.resolve, result.reject)
+    }
+  }
+
+  /** Gives each search its result, and never rejects. The request is only aborted when all searches are. */
+  async #sendTogether (searches: readonly WaitingSearch[]): Promise<void> {
+    const abandoned = new AbortController()
+    let waiting = searches.length
+    const stops = searches.map(({ signal, result }) =>
+      onAbort(signal, () => {
+        result.reject(signal.reason)
+        waiting--
+        if (waiting === 0) {
+          abandoned.abort(signal.reason)
+        }
+      })
+    )
+    try {
+      const selector = searches.flatMap(({ query }) => query.selector)
+      const page = await this.findAlone({ ...searches[0]!.query, selector }, abandoned.signal)
+      for (const { query, result } of searches) {
+        result.resolve({ ...page, found: page.found.filter(({ terms }) => matches(query.selector, terms)) })
+      }
+    } catch (err) {
+      if (err instanceof InvalidArgumentError || err instanceof UpgradeNeededError) {
+        // One selector may be at fault, for example with a header that isn't indexed. Only its read must fail.
+        this.#sendEach(searches)
+      } else {
+        searches.forEach(({ result }) => result.reject(err))
+      }
+    } finally {
+      stops.forEach(stop => stop())
+    }
+  }
+}

@@ -8,6 +8,7 @@ import { fromText } from '../../chain/index.js'
 import { dueOf } from '../../client/admin/erasures.js'
 import {
   blocksOfKey,
+  blocksOfSelector,
   checkErasure,
   deleteKey,
   deleteUncoveredKeys,
@@ -22,17 +23,20 @@ import { deleteCopiedKeys, findCopies, streamsWithCopies } from './pipelines/era
 import { onePartition } from '../options/open-stream.js'
 import { formatCount, formatTime } from '../syntax/sizes.js'
 import { UsageError } from '../syntax/usage-error.js'
+import { selectHeaderOption, whereOf } from '../options/record-selection.js'
+import { selectionOf } from '../../client/selection.js'
+import type { Selector } from '../../chain/selector.js'
+import type { SelectionArguments } from '../options/record-selection.js'
 import type { Height } from '../../chain/index.js'
 import type { Client, EraseOptions, Stream } from '../../api/surface.js'
 import type { Erasure } from '../../protocols/admin/service.js'
 import type { FoundBlocks } from './pipelines/erase-copies.js'
 import type { Output, Terminal } from '../output/terminal.js'
 
-interface EraseArguments {
+interface EraseArguments extends SelectionArguments {
   readonly stream: string
   readonly blocks?: readonly string[]
   readonly list?: string
-  readonly recordKey?: string
   readonly tombstone: boolean
   readonly backup?: string
   readonly reference?: string
@@ -40,6 +44,13 @@ interface EraseArguments {
   readonly derived: boolean
   readonly cancel?: number
   readonly yes: boolean
+}
+
+/** The arguments, and what `--record-key` and `--header` select. */
+interface ErasePlan extends EraseArguments {
+  readonly selector: Selector | undefined
+  /** set if all records of one key are erased, so that the key itself is deleted */
+  readonly key: Uint8Array | undefined
 }
 
 type NamedErasure = Erasure & { readonly name: string }
@@ -58,13 +69,17 @@ export const eraseCommand = defineCommand<EraseArguments>(
           'record-key',
           textOption('all records with this key up to now, in all partitions')
         )
+        .option('header', selectHeaderOption)
         .option('tombstone', {
           type: 'boolean',
           default: true,
           describe:
-            'with --record-key in a stream with a key index: first delete the key, so that views drop its value. The tombstone contains the key; --no-tombstone omits it'
+            'with --record-key alone, in a stream with a key index: first delete the key, so that views drop its value. The tombstone contains the key; --no-tombstone omits it'
         })
-        .option('backup', textOption('with --record-key: also the trimmed records that only this backup still has'))
+        .option(
+          'backup',
+          textOption('with --record-key or --header: also the trimmed records that only this backup still has')
+        )
         .option(
           'reference',
           textOption('your own reference, e.g. the number of a ticket; no personal data')
@@ -93,23 +108,26 @@ export const eraseCommand = defineCommand<EraseArguments>(
           describe: 'erase without confirmation, which is only requested on a terminal'
         }),
     run: given => {
-      const { stream: name, blocks = [], list, recordKey, cancel } = given
-      const ways = [blocks.length > 0, list != null, recordKey != null, cancel != null].filter(Boolean)
+      const { stream: name, blocks = [], list, recordKey, header, cancel } = given
+      const where = whereOf(given)
+      const ways = [blocks.length > 0, list != null, where != null, cancel != null].filter(Boolean)
       if (ways.length !== 1) {
         throw new UsageError(
-          'Name the blocks to erase: their tokens or heights, --list FILE, or --record-key KEY'
+          'Name the blocks to erase: their tokens or heights, --list FILE, --record-key KEY, or --header NAME=VALUE'
         )
       }
-      if (given.backup != null && recordKey == null) {
-        throw new UsageError('--backup searches for a key, so it needs --record-key KEY')
+      if (given.backup != null && where == null) {
+        throw new UsageError('--backup searches for records, so it needs --record-key KEY or --header NAME=VALUE')
       }
+      const selector = where && selectionOf(where, '--header').selector
+      const plan = { ...given, selector, key: recordKey != null && header == null ? fromText(recordKey) : undefined }
 
       return async ({ client, terminal, output }) => {
         if (cancel != null) {
           await cancelErasure(client, name, cancel, terminal, output)
           return
         }
-        await eraseBlocks(client, await blocksIn(client, given, terminal), given, terminal, output)
+        await eraseBlocks(client, await blocksIn(client, plan, terminal), plan, terminal, output)
       }
     }
   }
@@ -118,14 +136,15 @@ export const eraseCommand = defineCommand<EraseArguments>(
 async function eraseBlocks (
   client: Client,
   found: readonly FoundBlocks[],
-  given: EraseArguments,
+  given: ErasePlan,
   terminal: Terminal,
   output: Output
 ): Promise<void> {
-  const { stream: name, now, derived, yes } = given
+  const { stream: name, selector, key, now, derived, yes } = given
   const signal = terminal.interrupt
-  const key = given.recordKey == null ? undefined : fromText(given.recordKey)
-  const { copies = [], unsearched = [], affected = [] } = derived ? await findCopies(client, found, signal, key) : {}
+  const { copies = [], unsearched = [], affected = [] } = derived
+    ? await findCopies(client, found, signal, selector)
+    : {}
   const groups = derived ? await groupResultsOf(client, affected, signal) : { unsearched: [], notes: [] }
   const left = [...unsearched, ...groups.unsearched]
   for (const note of groups.notes) {
@@ -136,7 +155,9 @@ async function eraseBlocks (
   )
   for (const { name, below } of trimmed) {
     output.note(
-      `${name} is trimmed below height ${below}. Backups may still have older records with this key: to erase them as well, add --backup DIRECTORY`
+      `${name} is trimmed below height ${below}. Backups may still have older records with this ${
+        key == null ? 'header' : 'key'
+      }: to erase them as well, add --backup DIRECTORY`
     )
   }
   const wanted = [...found, ...copies].filter(({ blocks }) => blocks.length > 0)
@@ -144,7 +165,7 @@ async function eraseBlocks (
     const elsewhere = await whereElseToLook(client, found, given, signal)
     throw new Error([`nothing to erase: ${name} has no such records`, ...elsewhere, ...left].join('. '))
   }
-  if (key == null) {
+  if (selector == null) {
     for (const { stream, blocks } of found) {
       await stream.parts.first.erasures.checkKeys(blocks.map(({ height }) => height), signal)
     }
@@ -283,10 +304,10 @@ function nextStepOf ({ height, name, due, dueAt }: NamedErasure): string {
 /** Returns the blocks that the arguments name, which may be in several partitions. */
 async function blocksIn (
   client: Client,
-  { stream: name, blocks = [], list, recordKey, backup, derived }: EraseArguments,
+  { stream: name, blocks = [], list, selector, key, backup, derived }: ErasePlan,
   { cwd, interrupt: signal }: Terminal
 ): Promise<FoundBlocks[]> {
-  if (recordKey == null) {
+  if (selector == null) {
     const texts = list == null ? blocks : (await readFile(resolve(cwd, list), 'utf8')).split('\n')
     const named = await byPartition(
       await client.openStream(name, { signal }),
@@ -296,20 +317,22 @@ async function blocksIn (
     return await Promise.all([...named].map(async ([stream, texts]) => await blocksNamed(stream, texts, signal)))
   }
 
-  const key = fromText(recordKey)
   const found: FoundBlocks[] = []
   for (const stream of (await client.openStream(name, { signal })).partitions) {
     if (stream.settings.content !== 'records') {
-      throw new UsageError(`--record-key: ${stream.name} is a stream of bytes, whose blocks have no keys`)
+      const flag = key == null ? '--header' : '--record-key'
+      throw new UsageError(`${flag}: ${stream.name} is a stream of bytes, whose blocks have no keys or headers`)
     }
-    const kept = await blocksOfKey(stream.parts.first, key, signal)
+    const kept = key == null
+      ? await blocksOfSelector(stream.parts.first, selector, signal)
+      : await blocksOfKey(stream.parts.first, key, signal)
     // asked afterwards, so that blocks which are trimmed meanwhile aren't missed
     const descriptor = await stream.parts.first.provenDescriptor(signal)
     const below = Math.min(descriptor.firstKept?.height ?? 0, kept[0]?.height ?? Infinity)
     const trimmed = below === 0 || backup == null ? [] : await trimmedRecords(resolveLocation(cwd, backup), {
       cluster: (await client.status({ signal })).find(({ status }) => status != null)!.status!.cluster,
       stream: stream.id,
-      key,
+      selector,
       below
     }, signal)
     // an erased record has no key any longer, so the copies of all erased ones are wanted

@@ -1,5 +1,5 @@
-import { writeFile } from 'node:fs/promises'
-import { resolve } from 'node:path'
+import { mkdir, readdir, writeFile } from 'node:fs/promises'
+import { join, resolve } from 'node:path'
 import { encodeProof, encodeSeals } from '../../chain/index.js'
 import { InvalidArgumentError } from '../../base/errors.js'
 import { named, textOption } from '../syntax/arguments.js'
@@ -7,18 +7,24 @@ import { defineCommand } from '../command.js'
 import { archiveOptions, withArchive } from './backup/from-archive.js'
 import { onePartition } from '../options/open-stream.js'
 import { checkToken, logPlace } from '../syntax/place.js'
+import { selectHeaderOption, whereOf } from '../options/record-selection.js'
+import { formatCount } from '../syntax/sizes.js'
+import { UsageError } from '../syntax/usage-error.js'
+import type { Stream, WhereClause } from '../../api/surface.js'
 import type { Proof } from '../../chain/index.js'
 import type { LocalContext } from '../command.js'
 
 export const command = defineCommand(
-  'prove <stream> <block>',
-  'print a proof of one block, which can be verified without a cluster',
+  'prove <stream> [block]',
+  'make proofs of blocks, which can be verified without a cluster',
   {
     example: 'orders 42',
     options: cli =>
       cli
         .positional('stream', { type: 'string', demandOption: true, describe: 'name or id of the stream' })
-        .positional('block', { type: 'string', demandOption: true, describe: "the block's token or height" })
+        .positional('block', { type: 'string', describe: 'token or height of the block whose proof is printed' })
+        .option('record-key', textOption('select the records with this key; the stream needs --key-index'))
+        .option('header', selectHeaderOption)
         .option('seals', {
           type: 'string',
           describe:
@@ -33,14 +39,27 @@ export const command = defineCommand(
         .option(
           'out',
           textOption(
-            'with --log: file for the data of the block. The proof is written to the same name with .tlog-proof'
+            'with --record-key or --header: a new or empty directory for a proof of each record, and their seals. With --log: file for the data of the block, whose proof is written to the same name with .tlog-proof'
           )
         )
-        .requires('log', 'out').requires('out', 'log')
+        .requires('log', 'out').requires('record-key', 'out').requires('header', 'out')
+        .conflicts('record-key', 'log', 'seals', 'archive').conflicts('header', 'log', 'seals', 'archive')
         .conflicts('log', 'seals', 'archive')
         .options(archiveOptions).requires('accept-erased', 'archive'),
     runLocally: given => {
-      const wanted = wantedOf(given.block)
+      const isSelection = whereOf(given) != null
+      if (isSelection === (given.block != null)) {
+        throw new UsageError(
+          "Name what to prove: either a block's token or height, or --record-key KEY or --header NAME=VALUE"
+        )
+      }
+      if (isSelection) {
+        return undefined
+      }
+      if (given.out != null && given.log == null) {
+        throw new UsageError('--out requires --log, --record-key or --header. The proof of one block is printed')
+      }
+      const wanted = wantedOf(given.block!)
       return withArchive(given, async (archive, context) => {
         const { interrupt: signal } = context.terminal
         const stream = await archive.openStream(given.stream, { signal })
@@ -48,8 +67,15 @@ export const command = defineCommand(
         await print(proof, given.seals, async () => encodeSeals(stream.id, await stream.seals(signal)), context)
       })
     },
-    run: ({ stream: name, block, seals, log, out }) => {
-      const wanted = wantedOf(block)
+    run: ({ stream: name, block, seals, log, out, recordKey, header }) => {
+      const where = whereOf({ recordKey, header })
+      if (where != null) {
+        return async context => {
+          const stream = await context.client.openStream(name, { signal: context.terminal.interrupt })
+          await proveSelected(stream, where, out!, context)
+        }
+      }
+      const wanted = wantedOf(block!)
       return async context => {
         const { client, terminal: { cwd, interrupt: signal }, output } = context
         const whole = await client.openStream(name, { signal })
@@ -84,6 +110,54 @@ export const command = defineCommand(
     }
   }
 )
+
+/** Writes `HEIGHT.json` for each record, and `seals.json`. With partitions, each name begins with the partition. */
+async function proveSelected (
+  stream: Stream,
+  where: WhereClause,
+  out: string,
+  { terminal: { cwd, interrupt: signal }, output }: LocalContext
+): Promise<void> {
+  const directory = resolve(cwd, out)
+  // A directory of proofs is handed to a third party, so it must not contain the records of an earlier selection.
+  if ((await readdir(directory).catch(() => [])).length > 0) {
+    throw new InvalidArgumentError(`--out: the directory ${out} isn't empty. Name a new one`)
+  }
+  const { parts } = stream
+  const save = async (partition: number, name: string, bytes: Uint8Array): Promise<string> => {
+    const file = parts.count === 1 ? `${name}.json` : `${partition}-${name}.json`
+    await written('--out', async () => {
+      await mkdir(directory, { recursive: true })
+      await writeFile(resolve(directory, file), bytes)
+    })
+    return file
+  }
+
+  const proofs: string[] = []
+  const partitions = new Set<number>()
+  for await (const { partition, height } of stream.stream({ where, fresh: true, signal })) {
+    const proof = await stream.prove({ partition, height, signal })
+    // The proof of a survivor of a compaction needs its own seals.
+    proofs.push(
+      await save(partition, String(height), encodeProof(proof.compacted == null ? { ...proof, seals: [] } : proof))
+    )
+    partitions.add(partition)
+  }
+  if (proofs.length === 0) {
+    throw new Error(`nothing to prove: ${stream.name} has no such records`)
+  }
+  const seals: string[] = []
+  for (const number of partitions) {
+    const partition = parts.at(parts.indexOf(number))
+    seals.push(await save(number, 'seals', encodeSeals(partition.id, await partition.seals(0, undefined, signal))))
+  }
+  await output.summary({ directory, proofs, seals }, [
+    `wrote ${formatCount(proofs.length, 'proof')} to ${out}`,
+    `to verify the first: catenary verify-proof ${join(out, proofs[0]!)} --seals ${
+      join(out, seals[0]!)
+    } --stream ${stream.id}`
+  ])
+}
 
 function wantedOf (block: string): string | { readonly height: number } {
   return /^\d{1,15}$/.test(block) ? { height: Number(block) } : named('<block>', () => checkToken(block))

@@ -14,8 +14,9 @@ import { checkFormat, FORMAT_WORDS, parseFormat, valueOf } from '../input/record
 import { UsageError } from '../syntax/usage-error.js'
 import { authorOption, authorOptionsOf } from '../options/authors.js'
 import { onlyGiven } from '../../base/undefined-options.js'
+import { selectHeaderOption, whereOf } from '../options/record-selection.js'
 import type { Settings } from '../../chain/index.js'
-import type { Client, From, Read, ReadBatch, Stream, StreamBlock } from '../../api/surface.js'
+import type { Client, From, Read, ReadBatch, Stream, StreamBlock, WhereClause } from '../../api/surface.js'
 import type { ArchiveArguments } from './backup/from-archive.js'
 import type { Definition } from '../command.js'
 import type { Syntax } from '../syntax/syntax.js'
@@ -30,7 +31,7 @@ function withArchiveOptions (cli: Syntax): Syntax<ArchiveArguments> {
       describe: 'with --archive: also print the last blocks in a backup of stopped nodes, which no majority has signed'
     })
     .requires('accept-unsigned', 'archive')
-    .conflicts('archive', 'partition', 'record-key', 'last')
+    .conflicts('archive', 'partition', 'record-key', 'header', 'last')
 }
 
 /** Defines `read` or `follow`, which differ in where they start and whether they end. */
@@ -45,6 +46,7 @@ export function readingCommand (words: string, describe: string, follow: boolean
           'record-key',
           textOption('only the records with this key, without a scan; the stream needs --key-index')
         )
+        .option('header', selectHeaderOption)
         .option('author', authorOption)
         .option('from', {
           ...positionOption('first block to read'),
@@ -89,8 +91,11 @@ export function readingCommand (words: string, describe: string, follow: boolean
         await print(batches, stream.settings, given, terminal, output)
       })
     },
-    run: given => async ({ client, terminal, output }) => {
-      await read(client, { ...given, name: given.stream, follow }, terminal, output)
+    run: given => {
+      const where = whereOf(given)
+      return async ({ client, terminal, output }) => {
+        await read(client, { ...given, name: given.stream, where, follow }, terminal, output)
+      }
     }
   })
 }
@@ -118,6 +123,8 @@ interface ReadArguments {
   readonly name: string
   readonly partition?: number
   readonly recordKey?: string
+  /** what `--record-key` and `--header` select together */
+  readonly where: WhereClause | undefined
   readonly author?: readonly string[]
   /** where to start @default the start; the end with `follow` */
   readonly from?: From
@@ -142,11 +149,11 @@ const ASKED_AT_ONCE = 16
 
 /** Prints the blocks of a stream as lines, as raw blocks preceded by their lengths, or as JSON objects. */
 async function read (client: Client, options: ReadArguments, terminal: Terminal, output: Output): Promise<void> {
-  const { recordKey, until, after, last, limit, follow } = options
+  const { recordKey, where, until, after, last, limit, follow } = options
   const from = after != null || last != null ? undefined : options.from ?? (follow ? 'end' : 'start')
   const { interrupt: signal } = terminal
 
-  let merged: Read<ReadBatch> | undefined
+  let merged: Read<unknown> | undefined
 
   try {
     const opened = await openSelected(client, options, signal)
@@ -158,6 +165,9 @@ async function read (client: Client, options: ReadArguments, terminal: Terminal,
     if (stream.parts.counts[0]! > 1 && (after != null || typeof from === 'number' || typeof until === 'number')) {
       onePartition(stream, after != null ? '--after' : 'A height')
     }
+    if (where != null && last != null) {
+      onePartition(stream, '--last with --header')
+    }
     const place = follow && from === 'end' ? await endAt(stream, terminal) : from
     if (follow) {
       output.say({ event: 'following', name: stream.name, stream: stream.id, from: place }, [
@@ -167,11 +177,14 @@ async function read (client: Client, options: ReadArguments, terminal: Terminal,
     const accepted = await authorOptionsOf(options.author, { client, terminal, output })
     const range = onlyGiven({ from: place, after, last, until, limit, follow, signal, ...accepted })
     let batches: AsyncIterable<{ blocks(): Iterable<StreamBlock> }>
-    if (recordKey == null) {
-      merged = stream.batches(range)
-      batches = withinEnd(merged, after != null || typeof place === 'string')
+    if (where == null) {
+      const all = stream.batches(range)
+      merged = all
+      batches = withinEnd(all, after != null || typeof place === 'string')
     } else {
-      batches = oneByOne(stream.stream({ ...range, key: recordKey }))
+      const selected = stream.stream({ ...range, where })
+      merged = selected
+      batches = oneByOne(selected)
     }
     const isEmpty = await print(batches, stream.settings, options, terminal, output) === 0
     if (terminal.stdout.destroyed) {
@@ -182,7 +195,7 @@ async function read (client: Client, options: ReadArguments, terminal: Terminal,
         `no blocks after the end of ${stream.name}. To print the last ones, use --last ${limit}`
       ])
     } else if (
-      isEmpty && recordKey == null && (typeof place === 'number' || place instanceof Date) &&
+      isEmpty && where == null && (typeof place === 'number' || place instanceof Date) &&
       stream.partitions.length === 1
     ) {
       const { end, timestamp } = await stream.tail({ signal })

@@ -1,29 +1,30 @@
 /** Finds what only a backup still has, because the cluster has trimmed it since. */
-import { bytesEqual, decodeRecord } from '../../chain/index.js'
+import { matches, RecordTerms } from '../../chain/selector.js'
 import { blocksWithin, tokenOf } from './backed-up-frames.js'
 import { BackupFolder } from './backup-folder.js'
 import { InvalidArgumentError } from '../../base/errors.js'
 import { allSurvivors, companionOf } from './backed-up-survivors.js'
+import type { Selector } from '../../chain/selector.js'
 import type { Height, StreamId } from '../../chain/index.js'
 import type { BackedUpStream, Manifest } from './manifest.js'
 
 export interface TrimmedSearch {
   readonly cluster: StreamId
   readonly stream: StreamId
-  readonly key: Uint8Array
+  readonly selector: Selector
   /** the first height that the cluster still has */
   readonly below: Height
 }
 
 /**
- * Returns the heights and tokens of a stream's records that have the key `key` and are below the height `below`,
+ * Returns the heights and tokens of a stream's records that match a selector and are below the height `below`,
  * ascending. It searches all runs of a backup.
  *
  * @throws {InvalidBackupError} {@link InvalidArgumentError} if the backup is of another cluster
  */
 export async function trimmedRecords (
   directory: string,
-  { cluster, stream, key, below }: TrimmedSearch,
+  { cluster, stream, selector, below }: TrimmedSearch,
   signal: AbortSignal
 ): Promise<Array<{ readonly height: Height, readonly token: string }>> {
   const folder = await BackupFolder.open(directory)
@@ -31,15 +32,12 @@ export async function trimmedRecords (
     throw new InvalidArgumentError(`the backup is of cluster ${folder.cluster}, not of ${cluster}`)
   }
   const found = new Map<Height, string>()
-  const hasKey = (data: Uint8Array): boolean => {
-    const own = decodeRecord(data).key
-    return own != null && bytesEqual(own, key)
-  }
+  const isSelected = (data: Uint8Array): boolean => matches(selector, new RecordTerms(data))
   let searched = 0
   for (const { manifest, backedUp } of await runsWithBlocksBelow(folder, stream, below)) {
     for await (const survivors of allSurvivors(folder, manifest, stream)) {
       signal.throwIfAborted()
-      survivors.filter(({ height, data }) => height < below && hasKey(data)).forEach(({ height, token }) =>
+      survivors.filter(({ height, data }) => height < below && isSelected(data)).forEach(({ height, token }) =>
         found.set(height, token)
       )
     }
@@ -47,7 +45,7 @@ export async function trimmedRecords (
     const to = Math.min(below, backedUp.end)
     for await (const { segment, cursor } of blocksWithin(folder, backedUp, from < to ? [{ from, to }] : [])) {
       signal.throwIfAborted()
-      if (!cursor.isErased && hasKey(cursor.data)) {
+      if (!cursor.isErased && isSelected(cursor.data)) {
         found.set(cursor.height, tokenOf(segment, cursor))
       }
     }

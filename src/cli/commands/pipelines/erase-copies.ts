@@ -9,12 +9,15 @@ import {
   StreamNotFoundError,
   TrimmedError
 } from '../../../base/errors.js'
-import { hasKey, wholeNameOf } from '../../../chain/index.js'
+import { wholeNameOf } from '../../../chain/index.js'
 import { derivedFrom } from '../../../features/pipelines/client/derived.js'
 import { isInAscending, joined, runsOf } from '../../../chain/heights.js'
 import { formatCount } from '../../syntax/sizes.js'
 import { openPartitionById } from '../../options/open-stream.js'
 import { writeTombstone } from '../../../client/admin/key-erasure.js'
+import { matches, RecordTerms } from '../../../chain/selector.js'
+import { isOneKey } from '../../../client/read/key-finder.js'
+import type { Selector } from '../../../chain/selector.js'
 import type { Height, HeightRange, StreamId } from '../../../chain/index.js'
 import type { Client, Stream } from '../../../api/surface.js'
 import type { NamedBlocks } from '../../../client/admin/key-erasure.js'
@@ -44,13 +47,13 @@ export interface FoundCopies {
 /**
  * Returns the blocks that were derived from the given blocks, directly or through other streams.
  *
- * @param key - the record key by which the given blocks were selected, if any
+ * @param selector - the key or the headers by which the given blocks were selected, if any
  */
 export async function findCopies (
   client: Client,
   found: readonly FoundBlocks[],
   signal: AbortSignal,
-  key?: Uint8Array
+  selector?: Selector
 ): Promise<FoundCopies> {
   const { pipelines, unread } = await pipelinesOf(found, signal)
   const unsearched = new Set(unread === 0 ? [] : [`${formatCount(unread, 'pipeline')} can't be read at the moment`])
@@ -66,9 +69,9 @@ export async function findCopies (
   // The loop appends the copies that it finds to `sources`, so that their own copies are searched too.
   for (const { stream: from, source, ranges } of sources) {
     const readers = pipelines.filter(one => one.source === source)
-    // A trim or a compaction may have removed source records with the key. Their copies can then only be found by the
-    // key.
-    const goneBelow = key == null || readers.length === 0
+    // A trim or a compaction may have removed source records that match. Their copies can then only be found by the
+    // selector.
+    const goneBelow = selector == null || readers.length === 0
       ? 0
       : (await from.parts.first.provenDescriptor(signal)).firstKept?.height ?? 0
     if (ranges.length === 0 && goneBelow === 0) {
@@ -79,7 +82,8 @@ export async function findCopies (
         const stream = await openPartitionById(client, target, signal)
         const known = sources.filter(other => other.source === target)
         const isAlsoWanted = (data: Uint8Array, sourceHeight: Height): boolean =>
-          sourceHeight < goneBelow && stream.settings.content === 'records' && hasKey(data, key!)
+          sourceHeight < goneBelow && stream.settings.content === 'records' && data.length > 0 &&
+          matches(selector!, new RecordTerms(data))
         const all = await derivedFrom(
           { source, ranges, pipelines: [name], withErased: true, isAlsoWanted },
           stream,
@@ -90,10 +94,11 @@ export async function findCopies (
         )
         if (all.some(({ sourceHeight }) => !isInAscending(ranges, sourceHeight))) {
           const whole = wholeNameOf(stream.settings)
+          const [part, flag] = isOneKey(selector!) ? ['key', '--record-key KEY'] : ['header', '--header NAME=VALUE']
           unsearched.add(
-            `${whole} has records with this key that were made of blocks that ${
+            `${whole} has records with this ${part} that were made of blocks that ${
               wholeNameOf(from.settings)
-            } no longer has. If the key means the same there: catenary stream erase ${whole} --record-key KEY --derived`
+            } no longer has. If the ${part} means the same there: catenary stream erase ${whole} ${flag} --derived`
           )
         }
         if (made.length === 0) {

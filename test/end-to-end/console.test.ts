@@ -687,6 +687,38 @@ describe('the console', () => {
     }
   })
 
+  it('searches by a header, and reads no other records if it is indexed (requires Chromium)', async function () {
+    if (browser == null) {
+      return lacks(this, 'Chromium')
+    }
+    const shop = await client.createStream('shop', { indexedHeaders: ['customer'], segmentBytes: 1 << 20 })
+    await shop.append(Array.from({ length: 450 }, (_, index) => ({
+      headers: { customer: `c${index % 3}`, till: `t${index % 50}` },
+      value: `sale ${index}.`
+    })))
+    const own = await startConsole(await cluster.operator())
+
+    try {
+      await browser.open(own.link)
+      await browser.textWith('3 nodes')
+      await browser.run("location.hash = '#/stream/shop'")
+      await browser.page.fill('[name=header]', 'customer=c1')
+      await browser.page.press('[name=header]', 'Enter')
+      await browser.textWith(/^100 blocks found in 100,[^]*sale 448\.[^]*sale 151\./m)
+      await browser.run("location.hash = '#/stream/shop?header=customer%3Dc1&text=sale+4.'")
+      await browser.textWith(/^1 block found in 150,/m)
+      await browser.run("location.hash = '#/stream/shop?header=customer%3Dc1&from=30&text=sale+44'")
+      await browser.textWith(/^3 blocks found in 140,[^]*sale 442[^]*sale 448/m)
+      await browser.run("location.hash = '#/stream/shop?header=till%3Dt1'")
+      await browser.textWith(/^9 blocks found in 450,/m)
+      expect(await browser.violations()).to.deep.equal([])
+    } finally {
+      await browser.open('about:blank')
+      await own.stop()
+      await shop.remove({ graceMs: 0 })
+    }
+  })
+
   it('marks archived segments (requires Chromium)', async function () {
     if (browser == null) {
       return lacks(this, 'Chromium')

@@ -5,6 +5,8 @@ export interface Search {
   /** where to start: a height, a token, a time, or an age such as 10m @default the end, backward */
   readonly from: string
   readonly key: string
+  /** `name=value` for the records with exactly this header, or a name for those with any value of it */
+  readonly header: string
   readonly text: string
 }
 
@@ -45,7 +47,12 @@ export function placeOf (hash: string): Place {
     return { page: 'cluster' }
   }
   const given = new URLSearchParams(query)
-  const search = { from: given.get('from') ?? '', key: given.get('key') ?? '', text: given.get('text') ?? '' }
+  const search = {
+    from: given.get('from') ?? '',
+    key: given.get('key') ?? '',
+    header: given.get('header') ?? '',
+    text: given.get('text') ?? ''
+  }
 
   return {
     page: 'stream',

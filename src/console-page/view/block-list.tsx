@@ -155,7 +155,7 @@ function SearchForm (
   const { search } = place
   const submit = (event: TargetedSubmitEvent<HTMLFormElement>): void => {
     event.preventDefault()
-    const wanted = { from: '', key: '', text: '', ...textsOf(event.currentTarget) }
+    const wanted = { from: '', key: '', header: '', text: '', ...textsOf(event.currentTarget) }
     go({ ...place, search: Object.values(wanted).every(value => value === '') ? undefined : wanted, token: undefined })
   }
 
@@ -176,9 +176,14 @@ function SearchForm (
       </label>
       {isRecord
         ? (
-          <label>
-            Key <input name='key' defaultValue={search?.key} autocomplete='off' />
-          </label>
+          <>
+            <label>
+              Key <input name='key' defaultValue={search?.key} autocomplete='off' />
+            </label>
+            <label>
+              Header <input name='header' defaultValue={search?.header} placeholder='name=value' autocomplete='off' />
+            </label>
+          </>
         )
         : ''}
       <label>

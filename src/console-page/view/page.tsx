@@ -157,7 +157,7 @@ function Header (
     } else if (node != null) {
       go({ page: 'node', peerId: node.peerId })
     } else if (place.page === 'stream' && /^\d[\d,]*$/.test(name)) {
-      go({ ...place, search: { from: name, key: '', text: '' }, token: undefined })
+      go({ ...place, search: { from: name, key: '', header: '', text: '' }, token: undefined })
     } else if (name !== '') {
       go({ page: 'stream', name, search: undefined, token: undefined })
     }

@@ -1,8 +1,9 @@
 /** What the page shows of a block. */
-import { toHex } from '../../chain/index.js'
+import { bytesEqual, fromText, toHex } from '../../chain/index.js'
 import { VerifiedBatch } from '../../client/read/block.js'
 import { preview } from '../value.js'
-import type { StreamRecord } from '../../chain/index.js'
+import type { Search } from '../view/address.js'
+import type { RecordHeader, StreamRecord } from '../../chain/index.js'
 import type { ReadBatch } from '../../client/read/survivor-batch.js'
 import type { StreamBlock } from '../../client/read/block.js'
 import type { BlockDetail, BlockRow, Mark } from '../messages.js'
@@ -50,21 +51,32 @@ export function detailOf (block: StreamBlock, isRecord: boolean, mark: Mark, isW
   }
 }
 
-/** Returns a function that selects blocks by the text in their key and their value; both ignore case. */
-export function matcher (key: string, text: string, isRecord: boolean): (block: StreamBlock) => boolean {
+/** Parses the header of a search, whose value is optional. */
+export function searchedHeaderOf ({ header }: Search): RecordHeader {
+  const [name = '', ...rest] = header.split('=')
+
+  return { name, value: rest.length === 0 ? undefined : fromText(rest.join('=')) }
+}
+
+/** Returns a function that selects blocks by a header, and by the text in their key and their value in any case. */
+export function matcher (search: Search, isRecord: boolean): (block: StreamBlock) => boolean {
+  const { key, header, text } = search
   const wantedKey = key.toLowerCase()
   const wantedText = text.toLowerCase()
-  if (wantedKey === '' && wantedText === '') {
+  if (wantedKey === '' && header === '' && wantedText === '') {
     return () => true
   }
   const decoder = new TextDecoder()
   const has = (data: Uint8Array | undefined, wanted: string): boolean =>
     wanted === '' || (data != null && decoder.decode(data).toLowerCase().includes(wanted))
+  const wanted = searchedHeaderOf(search)
+  const isWanted = ({ name, value }: RecordHeader): boolean =>
+    name === wanted.name && (wanted.value == null || (value != null && bytesEqual(value, wanted.value)))
 
   return block => {
-    const { key, value } = contentOf(block, isRecord)
+    const { key, headers = [], value } = contentOf(block, isRecord)
 
-    return has(key, wantedKey) && has(value, wantedText)
+    return has(key, wantedKey) && (header === '' || headers.some(isWanted)) && has(value, wantedText)
   }
 }
 

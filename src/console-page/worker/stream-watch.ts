@@ -4,10 +4,13 @@ import { withTimeout } from '../../base/deadline.js'
 import { LostBlocksError, StreamUnavailableError, TrimmedError, UnconfirmedError } from '../../base/errors.js'
 import { countWithoutGaps, decodeSeal, parseFrame, rangeBelow, SealReason, ownNameOf } from '../../chain/index.js'
 import { batchesOf, endOf, markOf, openStream, rethrowUnlessUnconfirmed } from './confirmed-or-linked.js'
-import { blocksOf, matcher, rowOf } from './rows.js'
+import { blocksOf, matcher, rowOf, searchedHeaderOf } from './rows.js'
 import { LIVE_ROWS_MAX, TailSample } from './tail-sample.js'
 import { VerifiedBatch } from '../../client/read/block.js'
 import { ANY_HORIZON } from '../../client/read/stream-reads.js'
+import { headerTerm } from '../../chain/selector.js'
+import { blocksOfPage, KeyFinder } from '../../client/read/key-finder.js'
+import type { Selector } from '../../chain/selector.js'
 import type { Recovery, Seal } from '../../chain/index.js'
 import type { Client } from '../../api/client.js'
 import type { ReadBatch } from '../../client/read/survivor-batch.js'
@@ -223,10 +226,14 @@ export class StreamWatch {
     return true
   }
 
-  async #find ({ from, key, text }: Search): Promise<void> {
-    const isWanted = matcher(key, text, this.#isRecord)
+  async #find (search: Search): Promise<void> {
+    const { from } = search
+    const { name, value } = searchedHeaderOf(search)
+    const isWanted = matcher(search, this.#isRecord)
     this.#search = { done: false, blocks: 0, bytes: 0, at: 0 }
-    if (from === '') {
+    if (value != null && this.#stream.settings.indexedHeaders?.includes(name) === true) {
+      await this.#findIndexed([[headerTerm(name, value)]], from, isWanted)
+    } else if (from === '') {
       await this.#findBackward(isWanted)
     } else {
       for await (const batch of batchesOf(this.#stream, { from: positionOf(from), signal: this.#signal })) {
@@ -238,6 +245,35 @@ export class StreamWatch {
     }
     this.#search = { ...this.#search, done: true }
     this.#update()
+  }
+
+  /** Asks the nodes' indexes for the records with a header, so that the page reads no others. */
+  async #findIndexed (selector: Selector, start: string, isWanted: (block: StreamBlock) => boolean): Promise<void> {
+    const signal = this.#signal
+    const newestFirst = !this.#isForward
+    const query = { selector, limit: ROWS_MAX, newestFirst, fresh: false, trust: 'majority' } as const
+    let range: { from: number, to?: number } = {
+      from: newestFirst ? 0 : await this.#stream.heightOf(positionOf(start), { signal })
+    }
+    for (let missing = ROWS_MAX; missing > 0;) {
+      const page = await new KeyFinder(this.#stream.context, { ...query, ...range }).find(signal)
+      const blocks = blocksOfPage(page)
+      const at = blocks.at(-1)?.height
+      const found = blocks.filter(isWanted).slice(0, missing).map((block): Kept => ({
+        height: block.height,
+        block,
+        mark: 'verified'
+      }))
+      missing -= found.length
+      this.#kept = limited([...this.#kept, ...found].sort((a, b) => a.height - b.height), ROWS_MAX)
+      const bytes = blocks.reduce((sum, { data }) => sum + data.length, this.#search!.bytes)
+      this.#search = { done: false, blocks: this.#search!.blocks + blocks.length, bytes, at }
+      this.#update()
+      if (!page.hasMore) {
+        return
+      }
+      range = newestFirst ? { from: 0, to: at } : { from: at! + 1, to: page.end }
+    }
   }
 
   /** Searches from the end of the stream to its start, part by part. */

@@ -6,6 +6,7 @@ import { append } from './append.js'
 import { archive } from './archive.js'
 import { chain } from './chain.js'
 import { cold } from './cold.js'
+import { commands } from './commands.js'
 import { compaction } from './compaction.js'
 import { directory } from './directory.js'
 import { endToEnd } from './end-to-end.js'
@@ -42,6 +43,7 @@ export const CASES: readonly BenchCase[] = [
   pipelines,
   partitions,
   keys,
+  commands,
   ids,
   signatures,
   compaction,

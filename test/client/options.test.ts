@@ -202,7 +202,7 @@ describe('every call of a client', () => {
       }
 
       for (const options of ['options', 5, null, []]) {
-        if (name !== 'Client') {
+        if (name !== 'Client' && name !== 'prove') {
           expect((await refusal(() => call(all.stream, all.client, options as never))).message).to.contain(
             `${name}: its options are`
           )
@@ -404,7 +404,7 @@ describe('the data of a block', () => {
       true,
       {},
       [1, 2],
-      [Buffer.from('x')],
+      [[Buffer.from('x')]],
       new Date(),
       new URL('about:blank'),
       () => {},

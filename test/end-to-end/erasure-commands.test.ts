@@ -210,4 +210,43 @@ describe('the commands for erasures and backups, in a cluster with permissions',
     expect([code, stderr.includes(' and 2 groups ')], stderr).to.deep.equal([0, true])
     await eventually('the node reports it', async () => await age() * 1000 <= Date.now() - beganMs)
   })
+
+  it('read, follow, prove and erase by a header, in all partitions and in a backup', async () => {
+    const shop = await create('shop', [], { indexedHeaders: ['customer'], partitions: 2 })
+    const sell = async (key: string, customer: string): Promise<unknown> =>
+      await shop.append({ key, headers: { customer }, value: `${key} for ${customer}` })
+    const linesOf = async (line: string): Promise<string[]> => (await catenary(line)).stdout.trim().split('\n').sort()
+    await sell('old', 'ada')
+    expect((await catenary('backup shop-backup')).code).to.equal(0)
+    await shop.trim({ before: 'end' })
+    await Promise.all([sell('a', 'ada'), sell('d', 'ada'), sell('d', 'alan')])
+
+    expect(await linesOf('read shop --header customer=ada')).to.deep.equal(['a for ada', 'd for ada'])
+    expect(await linesOf('read shop --header customer=ada --record-key d')).to.deep.equal(['d for ada'])
+    expect(await linesOf('follow shop --header customer=alan --from start --limit 1')).to.deep.equal(['d for alan'])
+
+    const proved = await catenary('prove shop --header customer=ada --out ada --json')
+    const { proofs, seals } = JSON.parse(proved.stdout) as { proofs: string[], seals: string[] }
+    expect(seals).to.have.members(['0-seals.json', '1-seals.json'])
+    expect(proofs).to.have.length(2)
+    for (const [index, file] of proofs.entries()) {
+      const verified = await catenary(`verify-proof ada/${file} --seals ada/${seals[index]} --stream ${shop.id}`)
+      expect(verified.code, verified.stderr).to.equal(0)
+    }
+    expect((await catenary('prove shop --header customer=alan --out ada')).stderr).to.contain("isn't empty")
+    for (const line of [
+      'prove shop',
+      'prove shop 3 --header a=b --out x',
+      'stream erase shop --header customer',
+      'stream erase shop --header'
+    ]) {
+      expect((await catenary(line)).code, line).to.equal(2)
+    }
+
+    expect((await catenary('stream erase shop --header customer=ada --backup shop-backup --now --yes')).code).to.equal(
+      0
+    )
+    expect(await erasedIn(shop)).to.have.length(3)
+    await eventually('only one record is left', async () => (await linesOf('read shop')).join() === 'd for alan')
+  })
 })

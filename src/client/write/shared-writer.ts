@@ -12,6 +12,7 @@ import {
   KeyConflictError,
   PartitionsChangedError,
   ProtocolError,
+  QuotaError,
   RepeatedIdsError,
   TailMismatchError
 } from '../../base/errors.js'
@@ -236,7 +237,7 @@ export class SharedWriter {
     if (lane.writer?.failure != null && isRetryable(err) && !this.#ending.signal.aborted) {
       const message = `not sent, because an earlier append has failed: ${(err as Error).message}`
       for (const { result } of lane.waiting.splice(0)) {
-        result.reject(err instanceof DeadlineError ? new DeadlineError(message, { cause: err }) : err)
+        result.reject(err instanceof QuotaError ? err : new DeadlineError(message, { cause: err }))
       }
     }
   }

@@ -1,0 +1,415 @@
+import { expect } from 'chai'
+import { Client } from '../../src/api/client.js'
+import { fromText, ID_HEADER } from '../../src/chain/index.js'
+import { partitionOfKey } from '../../src/chain/partitioner.js'
+import { FIND } from '../../src/protocols/find/calls.js'
+import { changedCalls } from '../client/changed-connector.js'
+import { eventually, failureOf } from '../cluster/eventually.js'
+import { restoredCluster } from '../cluster/restored-cluster.js'
+import { VirtualCluster } from '../cluster/virtual-cluster.js'
+import type { RecordData, Stream, StreamBlock, StreamSettings } from '../../src/api/surface.js'
+import type { FindAnswer, FindRequest } from '../../src/protocols/find/service.js'
+
+const ADA = { headers: { customer: 'ada' } }
+const ALAN = { headers: { customer: 'alan' } }
+
+function event (key: string, customer = 'ada', value = key): RecordData {
+  return { key, headers: { customer }, value }
+}
+
+function keysFor (count: number): string[] {
+  return Array.from({ length: count }, (_, index) => `k${index}`)
+}
+
+async function textsOf (blocks: AsyncIterable<StreamBlock>): Promise<string[]> {
+  const texts = []
+  for await (const block of blocks) {
+    texts.push(block.text())
+  }
+
+  return texts
+}
+
+/** Returns the height of each append, or the name of its error. */
+async function outcomesOf (appends: ReadonlyArray<Promise<{ height: number }>>): Promise<unknown[]> {
+  return await Promise.all(appends.map(async one => await one.then(({ height }) => height, ({ name }: Error) => name)))
+}
+
+async function frameSizesOf (stream: Stream): Promise<number[]> {
+  const sizes = []
+  for await (const { frames } of stream.frames()) {
+    sizes.push(...frames.map(({ count }) => count))
+  }
+
+  return sizes
+}
+
+describe('an event store', () => {
+  let cluster: VirtualCluster
+  let client: Client
+  let streams = 0
+
+  before(async () => {
+    cluster = await VirtualCluster.start(3, { closed: true })
+    client = await cluster.operator()
+  })
+  after(async () => {
+    await cluster.stop()
+  })
+
+  async function create (settings: StreamSettings = {}): Promise<Stream> {
+    const indexedHeaders = ['customer', 'tag']
+    return await client.createStream(`shop-${streams++}`, { indexedHeaders, segmentBytes: 1 << 20, ...settings })
+  }
+
+  /** Returns a client whose searches pass through a function, which may change their answers. */
+  function watched (onFind: (request: FindRequest, answer: FindAnswer) => FindAnswer | void): Client {
+    const { connector, options: { clock } } = client.context
+    const changed = changedCalls({
+      async find (peer, request, signal) {
+        const answer = await connector.dialer(FIND).find(peer, request, signal)
+        return onFind(request, answer) ?? answer
+      }
+    }, connector)
+
+    return new Client(
+      { ...connector, close: async () => {}, ...changed },
+      { peers: cluster.file.nodes, clock, deadlineMs: 5_000 }
+    )
+  }
+
+  describe('with concurrent appends', () => {
+    it('puts up to 64 conditions into a frame, with the plain appends between them', async () => {
+      const shop = await create()
+      const appends = keysFor(130).map(async (key, index) =>
+        await shop.append(event(key), { ifAbsent: index % 2 === 0 })
+      )
+
+      expect(await outcomesOf(appends)).to.deep.equal([...appends.keys()])
+      expect(await frameSizesOf(shop)).to.deep.equal([128, 2])
+    })
+
+    it('ends a frame at 64 selectors, and at 512 terms', async () => {
+      const shop = await create()
+      const many = { key: keysFor(64) }
+      await Promise.all(keysFor(65).map(async () => await shop.append(event('a'), { ifNone: { where: ALAN } })))
+      await Promise.all(keysFor(9).map(async () => await shop.append(event('a'), { ifNone: { where: many } })))
+
+      expect(await frameSizesOf(shop)).to.deep.equal([64, 1, 8, 1])
+    })
+
+    it('judges each condition after the earlier calls', async () => {
+      const shop = await create()
+
+      expect(
+        await outcomesOf([
+          shop.append([event('a'), event('b')], { ifAbsent: true }),
+          shop.append(event('b'), { ifAbsent: true }),
+          shop.append(event('c', 'alan'), { ifNone: { where: ALAN } }),
+          shop.append(event('d'), { ifNone: { where: ALAN } }),
+          shop.append(event('c'), { ifHeight: 2 })
+        ])
+      ).to.deep.equal([0, 'KeyConflictError', 2, 'SelectorConflictError', 3])
+    })
+
+    it('fails only the calls that are invalid or aborted', async () => {
+      const shop = await create()
+      const abort = new AbortController()
+      const outcomes = outcomesOf([
+        shop.append(event('a'), { ifAbsent: true }),
+        shop.append({ value: 'no key' }, { ifAbsent: true }),
+        shop.append(event('b'), { ifNone: { where: { headers: { colour: 'red' } } } }),
+        shop.append(event('c'), { ifNone: { where: ALAN, from: 99 } }),
+        shop.append(event('d'), { ifAbsent: true, signal: abort.signal }),
+        shop.append(event('e', 'ada', 'x'.repeat(1 << 20)), { ifAbsent: true }),
+        shop.append(event('f'), { ifAbsent: true })
+      ])
+      abort.abort()
+      const invalid = 'InvalidArgumentError'
+
+      expect(await outcomes).to.deep.equal([0, invalid, invalid, invalid, 'AbortError', 'TooLargeError', 1])
+    })
+
+    it('writes the other records of a client that may not read, and so may not use conditions', async () => {
+      const { name } = await create()
+      const writer = await cluster.connect()
+      await client.access.grant({ subject: writer.peerId, rights: ['append'], streams: name })
+      const shop = await writer.openStream(name)
+      await shop.append(event('a'))
+
+      expect(
+        await outcomesOf([
+          shop.append([event('b'), event('c')]),
+          shop.append(event('d'), { ifNone: { where: ALAN } }),
+          shop.append(event('e'))
+        ])
+      ).to.deep.equal([1, 'NotAllowedError', 3])
+      expect(await failureOf(textsOf(shop.stream({ where: ADA })))).to.include({ name: 'NotAllowedError' })
+    })
+
+    it("doesn't take a call for the repeat of one whose condition has failed", async () => {
+      const shop = await create()
+
+      expect(
+        await outcomesOf([
+          shop.append(event('a'), { id: 'x', ifNone: { where: ALAN, from: 9 } }),
+          shop.append(event('a'), { id: 'x' }),
+          shop.append(event('a'), { id: 'x' })
+        ])
+      ).to.deep.equal(['InvalidArgumentError', 0, 0])
+    })
+
+    it('writes each list once while the master is killed', async () => {
+      const shop = await create()
+      await shop.append(event('first'), { ifAbsent: true })
+      const master = cluster.indexOf((await cluster.masterOf(client, shop)).peerId)
+      const appends = keysFor(100).map(async key => await shop.append([event(key), event(key)], { ifAbsent: true }))
+      await appends[0]
+      cluster.killNode(master)
+      await Promise.all(appends)
+      await cluster.startNode(master)
+
+      expect(await textsOf(shop.stream({ from: 1 }))).to.deep.equal(keysFor(100).flatMap(key => [key, key]))
+    })
+  })
+
+  describe('with a list', () => {
+    it('returns all tokens, proves them, and answers a repeat with the first one', async () => {
+      const shop = await create({ partitions: 3 })
+      const list = [event('a', 'ada', 'placed'), event('a', 'ada', 'paid')]
+      const first = await shop.append(list, { ifAbsent: true, id: 'x' })
+
+      expect((await shop.fetch(first.tokens[1]!)).text()).to.equal('paid')
+      expect(await shop.prove(first)).to.include({ from: 0, to: 2 })
+      expect(await shop.partitions[first.partition]!.prove(1)).to.include({ from: 1, to: 2 })
+      expect((await failureOf(shop.prove(first.tokens as never))).message).to.contain('expected a token, a height')
+      expect(await shop.append(list, { ifAbsent: true, id: 'x' })).to.deep.equal({
+        ...first,
+        tokens: [first.token],
+        repeated: true
+      })
+      expect(await textsOf(shop.stream({ key: 'a' }))).to.deep.equal(['placed', 'paid'])
+    })
+
+    it("refuses what one frame of one partition can't take", async () => {
+      const shop = await create({ partitions: 3, segmentBytes: 16 << 20 })
+      const refusals: Array<[RecordData[], string]> = [
+        [[], 'the list is empty'],
+        [keysFor(9).map(key => event(key)), 'the keys "k0" and "k'],
+        [[event('a'), { key: 'a', headers: { [ID_HEADER]: 'x' } }], 'A list has one id'],
+        [[{ headers: { [ID_HEADER]: 'x' } }, event('a')], 'the id but no key'],
+        [keysFor(3).map(() => event('a', 'ada', 'x'.repeat(400_000))), 'A list for one append'],
+        [keysFor(16_385).map(() => ({ value: '' })), 'can have 16384 blocks']
+      ]
+      for (const [list, words] of refusals) {
+        expect((await failureOf(shop.append(list))).message).to.contain(words)
+      }
+      expect(await textsOf(shop.stream())).to.deep.equal([])
+    })
+
+    it('signs every record, and refuses only the list with an invalid value or without signatures', async () => {
+      const { name } = await create({ requireSignatures: true })
+      const shop = await client.openStream(name, { schema: value => (value as string).toLowerCase() })
+      const listOf = (...values: unknown[]): never[] => values.map(value => ({ ...ADA, key: 'a', value }) as never)
+
+      expect(
+        await outcomesOf([
+          shop.append(listOf('A', 'B'), { id: 'x' }),
+          shop.append(listOf('C', 4)),
+          shop.append(listOf('D', 'E'), { sign: false }),
+          shop.append(listOf('F', 'F'))
+        ])
+      ).to.deep.equal([0, 'SchemaError', 'MalformedRecordError', 2])
+      expect((await textsOf(shop.stream({ where: ADA, authors: [client.peerId] }))).join('')).to.equal('"a""b""f""f"')
+      const foreign = shop.stream({ where: ADA, authors: [cluster.file.nodes[0]!.peerId], onRejected: () => {} })
+      expect([await textsOf(foreign), foreign.position]).to.deep.equal([[], 4])
+    })
+
+    it('keeps it whole after the master has forgotten the producer', async () => {
+      const shop = await create({ segmentBytes: 65_536 })
+      await shop.append(event('a'), { ifAbsent: true })
+      // The master remembers about 200 producers in segments of this size.
+      await Promise.all(keysFor(250).map(async () => await shop.writer().append({ value: '' })))
+      await shop.append([event('a'), event('a'), event('a')], { ifHeight: 0 })
+
+      expect((await frameSizesOf(shop)).at(-1)).to.equal(3)
+    })
+  })
+
+  describe('with where', () => {
+    it('reads any of several clauses and values, and all parts of one clause', async () => {
+      const shop = await create()
+      const tagged = { key: 'c', headers: [['tag', 'x'], ['tag', 'y']], value: 'c' } as const
+      await shop.append([event('a'), event('b', 'alan'), tagged, { headers: { tag: 'x' }, value: 'd' }])
+      const selections = [
+        [ADA, { key: 'c' }],
+        { headers: { customer: ['ada', 'alan'] }, key: ['b', 'c'] },
+        { headers: tagged.headers },
+        {}
+      ]
+      const found = await Promise.all(selections.map(async where => (await textsOf(shop.stream({ where }))).join('')))
+
+      expect(found).to.deep.equal(['ac', 'b', 'c', 'abcd'])
+    })
+
+    it('moves the position only past what the caller has taken', async () => {
+      const shop = await create()
+      await shop.append([event('a'), event('b'), event('c', 'alan')])
+      const results = []
+      for (const options of [{}, { limit: 1 }, { last: 1 }, { until: 1 }, { from: 2 }, { from: 9 }]) {
+        const read = shop.stream({ where: ADA, ...options })
+        results.push(`${(await textsOf(read)).join('')}${read.position}`)
+      }
+      expect(results).to.deep.equal(['ab3', 'a1', 'b3', 'a1', '3', '9'])
+
+      await using following = shop.stream({ where: ADA, follow: true })
+      await following.next()
+      expect(following.position).to.equal(1)
+      await following.next()
+      await shop.append([event('d', 'alan'), event('e'), event('f')])
+      expect([(await following.next()).value?.text(), following.position]).to.deep.equal(['e', 5])
+    })
+
+    it('resumes and follows several partitions, and allows a condition only within one', async () => {
+      const shop = await create({ partitions: 3 })
+      await Promise.all(keysFor(9).map(async key => await shop.append(event(key))))
+      const begun = shop.stream({ where: ADA, limit: 4 })
+      const texts = await textsOf(begun)
+      const rest = shop.stream({ where: ADA, from: begun.position })
+      expect([...texts, ...await textsOf(rest)].sort()).to.deep.equal(keysFor(9))
+
+      const from = rest.position
+      const following = textsOf(shop.stream({ where: ADA, from, follow: true, limit: 1 }))
+      const [key, stray] = [2, 1].map(at => keysFor(9).find(one => partitionOfKey(fromText(one), 3) === at)) as [
+        string,
+        string
+      ]
+      const wheres = [{ key }, { key }, ADA, { key: stray }]
+      const outcomes = await outcomesOf(
+        wheres.map(async where => await shop.append(event(key, 'ada', 'new'), { ifNone: { where, from } }))
+      )
+      expect(outcomes.slice(1)).to.deep.equal(['SelectorConflictError', 'InvalidArgumentError', 'InvalidArgumentError'])
+      expect(await following).to.deep.equal(['new'])
+      expect(() => shop.stream({ where: ADA, last: 1 })).to.throw('belongs to one partition')
+      expect(() => shop.stream({ where: ADA, from: 1 })).to.throw('belongs to one partition')
+    })
+
+    it('needs one search for 64 concurrent reads, and gives each its own records when the page is full', async () => {
+      const written = await create({ segmentBytes: 4 << 20 })
+      await written.append(keysFor(1_100).map(() => event('long')))
+      await written.append(keysFor(65).map(key => event(key)))
+      const clauses: unknown[] = []
+      await using reader = watched(({ fresh, selector }) => {
+        clauses.push(...fresh ? [selector?.length ?? 'key'] : [])
+      })
+      const shop = await reader.openStream(written.id)
+      const readAll = async (keys: string[]): Promise<string[][]> =>
+        await Promise.all(keys.map(async key => await textsOf(shop.stream({ key }))))
+      await readAll(['k0'])
+
+      expect(await readAll(keysFor(65))).to.deep.equal(keysFor(65).map(key => [key]))
+      expect(clauses).to.have.members(['key', 64, 'key'])
+      expect((await readAll(['k1', 'long', 'k2', 'none'])).map(({ length }) => length)).to.deep.equal([1, 1_100, 1, 0])
+    })
+
+    it('sends no selector for reads by key to a cluster below level 3', async () => {
+      const selectors = new Set()
+      await using reader = watched(({ selector }, answer) => {
+        selectors.add(selector)
+        return { ...answer, level: 2 }
+      })
+      const shop = await reader.openStream((await create()).id)
+      await textsOf(shop.stream({ key: 'a' }))
+      await Promise.all(keysFor(2).map(async key => await textsOf(shop.stream({ key }))))
+
+      expect([...selectors]).to.deep.equal([undefined])
+    })
+
+    it("fails only the read that is aborted, or whose header isn't indexed", async () => {
+      const shop = await create()
+      await shop.append(event('a'))
+      const abort = new AbortController()
+      const aborted = failureOf(textsOf(shop.stream({ where: ADA, signal: abort.signal })))
+      const refused = failureOf(textsOf(shop.stream({ where: { headers: { colour: 'red' } } })))
+      const texts = textsOf(shop.stream({ where: ADA }))
+      abort.abort()
+
+      expect(await texts).to.deep.equal(['a'])
+      expect(await aborted).to.equal(abort.signal.reason)
+      expect((await refused).message).to.contain(`stream alter ${shop.name} --indexed-headers customer,tag,colour`)
+    })
+
+    it("doesn't accept an end that only the master reports", async () => {
+      await using reader = watched(({ fresh }, answer) => fresh ? { ...answer, end: answer.end + 5 } : answer)
+      const shop = await reader.openStream((await create()).id)
+
+      expect(await failureOf(textsOf(shop.stream({ where: ADA })))).to.include({ name: 'UnconfirmedError' })
+    })
+
+    it('never takes a missing or empty selector for all records', async () => {
+      const shop = await create()
+      await shop.append(event('a'))
+      const invalid = [
+        undefined,
+        null,
+        [],
+        [undefined],
+        new Array(1),
+        'ada',
+        Promise.resolve(ADA),
+        [new Map()],
+        { customer: 'ada' },
+        { key: undefined },
+        { key: [] },
+        { headers: undefined },
+        { headers: {} },
+        { headers: { '': 'a' } },
+        { headers: { customer: undefined } },
+        { headers: { customer: null } },
+        { headers: { customer: [undefined] } },
+        { headers: keysFor(9).map(tag => ['tag', tag]) }
+      ] as never[]
+      const refusal = { name: 'InvalidArgumentError' }
+      for (const where of invalid) {
+        expect(() => shop.stream({ where })).to.throw().that.includes(refusal)
+        expect(await failureOf(shop.append(event('b'), { ifNone: { where } }))).to.include(refusal)
+      }
+      for (const where of [...invalid, {}, [ADA, {}]]) {
+        expect(await failureOf(shop.eraseWhere(where))).to.include(refusal)
+      }
+      expect(await failureOf(shop.append(event('b'), { ifNone: { where: ALAN, from: undefined } }))).to.include(refusal)
+      expect(await failureOf(shop.append(event('b'), { ifNone: { where: ALAN }, ifAbsent: true }))).to.include(refusal)
+      expect(() => shop.stream({ where: { key: keysFor(13), headers: { tag: keysFor(5) } } })).to.throw('65 clauses')
+      expect(() => shop.stream({ where: ADA, key: 'a' })).to.throw().that.includes(refusal)
+    })
+
+    it('erases the matching records of all partitions, and writes no tombstone', async () => {
+      const shop = await create({ partitions: 2 })
+      await shop.append(event('k0', 'alan', 'kept'))
+      await Promise.all(keysFor(6).map(async key => await shop.append(event(key))))
+
+      expect((await shop.eraseWhere(ADA, { delayMs: 0 })).map(({ partition }) => partition)).to.deep.equal([0, 1])
+      await eventually('only one record is left', async () => (await textsOf(shop.stream())).join() === 'kept')
+    })
+
+    it('gives a valid position after a trim and after a restore', async () => {
+      let shop = await create()
+      const command = async (key: string): Promise<string[]> => {
+        const read = shop.stream({ where: ADA })
+        const texts = await textsOf(read)
+        await shop.append(event(key), { ifNone: { where: ADA, from: read.position } })
+        return texts
+      }
+      await command('a')
+      await shop.trim({ before: 'end' })
+      expect(await failureOf(textsOf(shop.stream({ where: ADA, from: 0 })))).to.include({ name: 'TrimmedError' })
+      expect(await failureOf(shop.append(event('x'), { ifNone: { where: ADA } }))).to.include({ name: 'TrimmedError' })
+      expect(await command('b')).to.deep.equal([])
+
+      cluster = await restoredCluster(cluster)
+      client = await cluster.operator()
+      shop = await client.openStream(shop.name)
+      expect([await command('c'), await command('d')]).to.deep.equal([['b'], ['b', 'c']])
+    })
+  })
+})

@@ -1,6 +1,6 @@
 /*
  * The hashes of the keys and indexed headers of a frame's records, as a key index stores them
- * (docs/reference/formats.md). `src/features/tables/node/keys/index-pairs.ts` does the same in TypeScript.
+ * (docs/internals/storage.md). `src/features/tables/node/keys/index-pairs.ts` does the same in TypeScript.
  *
  * Nothing is read or written outside of the arrays that a call is given, whatever their bytes say.
  */

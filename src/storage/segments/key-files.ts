@@ -1,5 +1,5 @@
 /**
- * The files of key indexes and of their summaries (`docs/reference/formats.md`). Each has pairs of a hash and an
+ * The files of key indexes and of their summaries (`docs/internals/storage.md`). Each has pairs of a hash and an
  * ordinal, in buckets. A search reads one bucket for each hash. A missing or damaged file is no error, because it can
  * always be rebuilt.
  */

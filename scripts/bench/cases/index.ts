@@ -21,6 +21,7 @@ import { librdkafka } from './librdkafka.js'
 import { many } from './many.js'
 import { memory, memoryLarge } from './memory.js'
 import { keys } from './keys.js'
+import { selectors } from './selectors.js'
 import { partitions } from './partitions.js'
 import { pipelines } from './pipelines.js'
 import { proofs } from './proofs.js'
@@ -43,6 +44,7 @@ export const CASES: readonly BenchCase[] = [
   pipelines,
   partitions,
   keys,
+  selectors,
   commands,
   ids,
   signatures,

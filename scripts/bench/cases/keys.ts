@@ -81,7 +81,7 @@ export const keys: BenchCase = {
   }
 }
 
-async function medianMs (calls: number, call: () => Promise<unknown>): Promise<number> {
+export async function medianMs (calls: number, call: () => Promise<unknown>): Promise<number> {
   const times: number[] = []
   while (times.length < calls) {
     const beganMs = performance.now()

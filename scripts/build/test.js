@@ -32,6 +32,7 @@ const SUITES = {
     'faults/large-cluster.test.ts',
     'faults/many-erasures.test.ts',
     'faults/partition-growth.test.ts',
+    'faults/racing-conditions.test.ts',
     'faults/restoring-archives.test.ts',
     'faults/restoring-clusters.test.ts',
     'faults/restoring-streams.test.ts'

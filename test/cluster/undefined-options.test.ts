@@ -35,7 +35,7 @@ const HARMLESS: Record<string, string> = {
     `alter.admins alter.readers alter.writers archive archiveAfterMs autoCreateTopics blockBytesMax compact compression
     consumerByteRate content deadLetters durability erasable frameBytesMax idWindowMs iterations keepLocalMs keyIndex
     leaseMs maxDeliveries maxLagMs minLagMs order partitions password placedKeys producerByteRate replication retention
-    segmentBytes sessionTimeoutMs tombstoneMs`,
+    indexedHeaders segmentBytes sessionTimeoutMs tombstoneMs`,
   'it only affects speed, time or the route':
     `ack ackTimeoutMs answerTimeoutMs archiveBytesPerSecond backoff bytesPerSecond clock concurrency deadlineMs dht
     drainMs encryption everyMs frameBytes fullEveryMs gossip inFlightBytes indexMemoryBytes keep lingerMs lostAfterMs

@@ -15,6 +15,7 @@ const PAGE = join(import.meta.dirname, '../../../docs/reference/feature-pairs.md
 const FEATURES: Readonly<Record<string, Operation>> = {
   growth: { op: 'grow' },
   table: { op: 'put', key: 1 },
+  selectors: { op: 'decide', key: 1 },
   compaction: { op: 'compact' },
   transaction: { op: 'transaction', key: 0, count: 3, isAlone: true },
   ids: { op: 'deliver', key: 0, count: 6 },

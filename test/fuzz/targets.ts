@@ -1,4 +1,5 @@
 /** Every decoder of what comes from elsewhere: a wire, a disk, a person. */
+import { addon } from '../../src/base/addon.js'
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import crc32c from 'crc-32/crc32c.js'
@@ -21,6 +22,7 @@ import {
   encodeRecord,
   firstSegment,
   FRAME_BYTES_MAX,
+  FrameBuilder,
   framesOf,
   hashToId,
   parseFrame,
@@ -74,6 +76,7 @@ import { MESSAGES } from '../protocols/message-samples.js'
 import { someId } from '../protocols/world.js'
 import { MapValues } from './map-values.js'
 import { PACKS } from './twins.js'
+import type { NativeTerms } from '../../src/features/tables/node/keys/index-pairs.js'
 import type { Target } from './fuzz.js'
 
 const nodes = [makeNode(), makeNode(), makeNode()]
@@ -276,6 +279,14 @@ const appended = {
 const object = goldenObject()
 const footer = footerOf(object)
 
+/** Lets the addon read any bytes as a record. It gets room for only four pairs. */
+function indexRecord (bytes: Buffer): void {
+  const builder = new FrameBuilder({ largeBytesMax: Infinity })
+  builder.add(bytes)
+  const terms = addon.terms as NativeTerms | undefined
+  terms?.pairs(Uint8Array.from(builder.finish().bytes), Buffer.from('\x01a'), 0, new Uint32Array(8))
+}
+
 export const TARGETS: readonly Target[] = [
   { name: 'frames', samples: frames, read: readFrame },
   { name: 'frames side by side', samples: [Buffer.concat(frames), ...frames], read: bytes => [...framesOf(bytes)] },
@@ -306,6 +317,11 @@ export const TARGETS: readonly Target[] = [
       })
     ],
     read: decodeRecord
+  },
+  {
+    name: 'records in the key index',
+    samples: [encodeRecord({ key: Buffer.from('key'), headers: [{ name: 'a', value: Buffer.from('b') }] })],
+    read: indexRecord
   },
   {
     name: 'commands of the catalog',

@@ -317,13 +317,14 @@ export class KafkaClient {
   }
 }
 
-/** Returns a record of a batch, with the batch's time and without headers. */
-function encodeKafkaRecord ({ key, value, bytes = 0 }: Written, index: number): Buffer {
+/** Returns a record of a batch, with the batch's time. */
+function encodeKafkaRecord ({ key, value, customer, bytes = 0 }: Written, index: number): Buffer {
   const withLength = (data: Buffer): Buffer => Buffer.concat([varint(data.length), data])
   const attributesAndTime = Buffer.from([0, 0])
   const texts = [key, value.padEnd(bytes)].map(text => withLength(Buffer.from(text)))
+  const header = customer == null ? [] : ['customer', customer].map(text => withLength(Buffer.from(text)))
 
-  return withLength(Buffer.concat([attributesAndTime, varint(index), ...texts, varint(0)]))
+  return withLength(Buffer.concat([attributesAndTime, varint(index), ...texts, varint(header.length / 2), ...header]))
 }
 
 /** Encodes a number that isn't negative as Kafka's signed varint. */

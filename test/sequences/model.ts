@@ -17,6 +17,8 @@ export const VALUE_START = '<value '
 export interface Written {
   readonly key: string
   readonly value: string
+  /** the value of its header `customer` @default it has no header */
+  customer?: string | undefined
   /** the size to which spaces fill up its value @default it has no padding */
   readonly bytes?: number
   /** the id that the stream must recognize, or must have forgotten if the record is lost */
@@ -57,6 +59,7 @@ export interface Shape {
   partitions: number
   isGrown: boolean
   isIndexed: boolean
+  hasIndexedHeaders: boolean
   isCompacted: boolean
   isArchived: boolean
   isLocked: boolean
@@ -98,6 +101,7 @@ export class StreamModel {
       partitions,
       isGrown: false,
       isIndexed: false,
+      hasIndexedHeaders: false,
       isCompacted: false,
       isArchived: false,
       isLocked: false
@@ -107,6 +111,11 @@ export class StreamModel {
   /** the records that every read must return */
   get live (): Seen[] {
     return this.records.flatMap(({ gone, seen }) => gone == null ? seen ?? [] : [])
+  }
+
+  /** Returns the live records with a value of the header `customer`. */
+  ofCustomer (wanted: string): Seen[] {
+    return this.records.flatMap(({ gone, seen, customer }) => gone == null && customer === wanted ? seen ?? [] : [])
   }
 
   /** which of a group and a pipeline the stream has */

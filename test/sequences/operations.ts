@@ -4,6 +4,8 @@ import type { Codec } from '../../src/chain/codecs.js'
 
 /** the keys of all records, except those of the load */
 export const KEYS = 8
+/** the values of the header `customer` */
+export const CUSTOMERS = ['ada', 'bob', 'cy']
 /** The nodes get these zones in turn. */
 export const ZONES = ['a', 'b', 'c']
 
@@ -72,6 +74,8 @@ export type Operation =
     /** `share` is the part of the records that is trimmed, or that comes before the erased one, from 0 to 1 */
     | { readonly op: 'trim' | 'erase', readonly share: number }
     | { readonly op: 'eraseKey', readonly key: number }
+    /** These index the header `customer` first. A decision appends with `ifNone`, and then fails to do so again */
+    | { readonly op: 'decide' | 'eraseWhere', readonly key: number }
     /** A group and a pipeline work until they have caught up. `archive` moves all records there */
     | { readonly op: 'group' | 'pipeline' | 'grow' | 'compact' | 'archive' | 'lock' | 'backup' }
     /** lets time pass until the nodes have compacted the stream by themselves */
@@ -164,6 +168,8 @@ const OPERATIONS: readonly Weighted[] = [
   [3, 'archive', { stream, busy, slow }],
   [2, 'erase', { stream, share, busy }],
   [1, 'eraseKey', { stream, key }],
+  [4, 'decide', { stream, key, busy }],
+  [2, 'eraseWhere', { stream, key }],
   [1, 'lock', { stream, busy, slow }],
   [3, 'backup', { stream, busy, slow }],
   [3, 'restore', { stream, busy, archive: fc.boolean() }],
@@ -192,7 +198,7 @@ function sequencesOf (nodes: fc.Arbitrary<number>, table: readonly Weighted[], m
       nodes,
       cells: fc.constantFrom(1, 2),
       copies: fc.constantFrom(3, 3, 1),
-      level: fc.constantFrom(2, 1),
+      level: fc.constantFrom(3, 3, 2, 1),
       partitions: fc.array(fc.integer({ min: 1, max: 2 }), { minLength: 2, maxLength: 2 }),
       operations: fc.array(operation, { minLength: 1, maxLength: most, size: 'max' })
     },

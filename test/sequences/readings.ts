@@ -7,7 +7,7 @@ import { verifySignature } from '../../src/transport/signatures.js'
 import { failureOf } from '../cluster/eventually.js'
 import { collect } from '../cluster/keyed-records.js'
 import { valuesByKey } from './model.js'
-import { KEYS, ZONES } from './operations.js'
+import { CUSTOMERS, KEYS, ZONES } from './operations.js'
 import type { Client, Stream, StreamBlock } from '../../src/api/surface.js'
 import type { KafkaClient } from './kafka-client.js'
 import type { Seen, StreamModel, Written } from './model.js'
@@ -140,6 +140,16 @@ export const READINGS: Readonly<Record<string, (reading: Reading) => Promise<voi
     expect(viewed).to.deep.equal(expected)
     expect((await collect(stream.stream({ key: keys[0]!, fresh: true }))).map(seenOf))
       .to.deep.equal(model.live.filter(({ key }) => key === keys[0]))
+  },
+
+  async 'reads by a header' ({ model, stream }) {
+    if (!model.shape.hasIndexedHeaders) {
+      return
+    }
+    await Promise.all(CUSTOMERS.map(async customer => {
+      const read = await collect(stream.stream({ where: { headers: { customer } }, fresh: true }))
+      expect(valuesByKey(read.map(seenOf)), customer).to.deep.equal(valuesByKey(model.ofCustomer(customer)))
+    }))
   },
 
   async 'a verification' ({ stream }) {

@@ -11,7 +11,7 @@ export interface Refusal {
   readonly error: RegExp
 }
 
-const TABLE_OPERATIONS = ['put', 'delete', 'transfer', 'compact', 'age'] as const
+const TABLE_OPERATIONS = ['put', 'delete', 'transfer', 'compact', 'age', 'decide', 'eraseWhere'] as const
 
 export const REFUSALS: readonly Refusal[] = [
   {
@@ -49,6 +49,12 @@ export const REFUSALS: readonly Refusal[] = [
     of: TABLE_OPERATIONS,
     when: ({ isArchived }) => isArchived,
     error: /can't have a key index or be compacted, because it has archived segments.*catenary pipe/
+  },
+  {
+    label: 'replaced',
+    of: ['compact', 'age', 'decide', 'eraseWhere'],
+    when: ({ isCompacted, hasIndexedHeaders }) => isCompacted || hasIndexedHeaders,
+    error: /can't have both indexedHeaders and compact.*Turn one of them off/
   },
   {
     label: 'conditions',

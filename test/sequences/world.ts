@@ -10,7 +10,9 @@ import { checkAuthors } from './authors.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { checkDisks, loseNodes, SETTLED_MS } from './copies.js'
 import { checkCut, StreamModel, VALUE_START } from './model.js'
-import { KEYS } from './operations.js'
+import { CUSTOMERS, KEYS } from './operations.js'
+import { SELECTORS_LEVEL } from '../../src/chain/selector.js'
+import { collect } from '../cluster/keyed-records.js'
 import { readAll, READINGS, readOffline } from './readings.js'
 import { REFUSALS } from './refusals.js'
 import { RunningStandby } from '../cluster/running-standby.js'
@@ -263,6 +265,10 @@ export class World {
         return await this.#erase(model, stream, operation.share, loaded)
       case 'eraseKey':
         return await this.#eraseKey(model, stream, `key-${operation.key}`)
+      case 'decide':
+        return await loaded(async () => await this.#decide(model, stream, operation.key))
+      case 'eraseWhere':
+        return await this.#eraseWhere(model, stream, CUSTOMERS[operation.key % CUSTOMERS.length]!)
       case 'lock':
         await loaded(async () => await stream.lock())
         model.shape.isLocked = true
@@ -411,6 +417,49 @@ export class World {
     await this.#untilErased(stream, tokens.flatMap(token => model.erase(token)))
   }
 
+  /** Indexes the header `customer`. Returns false if the cluster's level doesn't allow that. */
+  async #indexHeaders (model: StreamModel, stream: Stream): Promise<boolean> {
+    if (!model.shape.hasIndexedHeaders) {
+      const altering = stream.alter({ indexedHeaders: ['customer'] })
+      if (this.#level < SELECTORS_LEVEL) {
+        const refusal = await failureOf(altering)
+        if (refusal.name !== 'UpgradeNeededError') {
+          throw refusal
+        }
+        return false
+      }
+      await altering
+      model.shape = { ...model.shape, isIndexed: true, hasIndexedHeaders: true }
+    }
+
+    return true
+  }
+
+  async #decide (model: StreamModel, stream: Stream, key: number): Promise<void> {
+    if (!await this.#indexHeaders(model, stream)) {
+      return
+    }
+    const record = this.#records({ key, count: 1 })[0]!
+    const headers = { customer: record.customer! }
+    const where = model.shape.partitions === 1 ? { headers } : { key: record.key, headers }
+    const history = stream.stream({ where })
+    await collect(history)
+    const ifNone = { where, from: history.position! }
+    const { height } = await stream.append(padded(record), { ifNone })
+    model.records.push(record)
+    expect(await failureOf(stream.append(padded(record), { ifNone }))).to.include({
+      name: 'SelectorConflictError',
+      height
+    })
+  }
+
+  async #eraseWhere (model: StreamModel, stream: Stream, customer: string): Promise<void> {
+    if (await this.#indexHeaders(model, stream)) {
+      await stream.eraseWhere({ headers: { customer } }, { delayMs: 0 })
+      await this.#untilErased(stream, model.ofCustomer(customer).flatMap(({ token }) => model.erase(token)))
+    }
+  }
+
   /** Changes the replication, and compares the reports with the disks until they count all copies. */
   async #replicate (model: StreamModel, stream: Stream, replication: number, loaded: Loaded): Promise<void> {
     await this.#site.cluster.sleep(SETTLED_MS)
@@ -493,6 +542,7 @@ export class World {
     return Array.from({ length: count }, (_, index) => ({
       key: `key-${(key + index) % KEYS}`,
       value: this.#value(),
+      customer: CUSTOMERS[(key + index) % CUSTOMERS.length],
       bytes: index === 0 && largeKib > 0 ? largeKib * 1024 : VALUE_BYTES
     }))
   }
@@ -562,6 +612,7 @@ export class World {
     if (op === 'delete') {
       await stream.table().delete(key)
     } else if (op === 'put') {
+      records[0]!.customer = undefined
       await stream.table().put(key, padded(records[0]!).value, conditionOf(key))
     } else {
       await this.#site.operator.transaction(tx => {
@@ -790,8 +841,8 @@ export class World {
   }
 }
 
-function padded ({ key, value, bytes = 0 }: Written): RecordData & { value: string } {
-  return { key, value: value.padEnd(bytes) }
+function padded ({ key, value, customer, bytes = 0 }: Written): RecordData & { value: string } {
+  return { key, headers: customer == null ? {} : { customer }, value: value.padEnd(bytes) }
 }
 
 /**

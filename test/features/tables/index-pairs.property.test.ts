@@ -1,0 +1,97 @@
+import { expect } from 'chai'
+import fc from 'fast-check'
+import { encodeRecord, FrameBuilder, fromText, hashOfKey } from '../../../src/chain/index.js'
+import { headerTerm, keyTerm, matches, RecordTerms } from '../../../src/chain/selector.js'
+import {
+  candidatesOf,
+  hashSelector,
+  seekInBuckets,
+  STILL_SEARCHING
+} from '../../../src/features/tables/node/keys/candidates.js'
+import { indexedNamesOf, indexPairsOf, pureIndexPairsOf } from '../../../src/features/tables/node/keys/index-pairs.js'
+import { ANY_HASH } from '../../../src/storage/segments/key-files.js'
+import type { Frame, StreamRecord } from '../../../src/chain/index.js'
+
+const SEGMENT = { baseHeight: 0, settings: { name: 'shop' } }
+const NAMES = indexedNamesOf({ indexedHeaders: ['type', 'tag'] })
+const RUNS = { numRuns: 60 }
+
+const bytes = fc.constantFrom('', 'a', 'b').map(fromText)
+const optionalBytes = fc.option(bytes, { nil: undefined })
+const header = fc.record({ name: fc.constantFrom('type', 'tag', 'tag', 'ta', 'é'), value: optionalBytes })
+const recordsWith = (headersMax: number): fc.Arbitrary<StreamRecord[]> =>
+  fc.array(
+    fc.record({
+      key: optionalBytes,
+      headers: fc.array(header, { maxLength: headersMax, size: 'max' }),
+      value: optionalBytes,
+      time: fc.constantFrom(undefined, 7)
+    }),
+    { minLength: 1 }
+  )
+const term = fc.oneof(
+  bytes.map(keyTerm),
+  fc.tuple(fc.constantFrom('type', 'tag'), bytes).map(([name, value]) => headerTerm(name, value))
+)
+const selectors = fc.array(fc.array(term, { maxLength: 3 }), { minLength: 1, maxLength: 3 })
+
+function frameOf (records: readonly StreamRecord[]): Frame {
+  const builder = new FrameBuilder()
+  records.forEach(record => builder.add(encodeRecord(record)))
+
+  return builder.finish()
+}
+
+describe('the pairs of a key index', () => {
+  it('are the same with and without the addon', () => {
+    fc.assert(
+      fc.property(recordsWith(20), records => {
+        const frames = [frameOf(records)]
+        expect(indexPairsOf(frames, SEGMENT, NAMES)).to.deep.equal(pureIndexPairsOf(frames, SEGMENT, NAMES))
+      }),
+      RUNS
+    )
+  })
+
+  it('have one reserved hash for more than 8 headers, unless the record has 16 bytes for each', () => {
+    const ofHeader = hashOfKey(fromText('\x03tag\x02a')) >>> 0
+    for (const pairsOf of [indexPairsOf, pureIndexPairsOf]) {
+      const hashesOf = (count: number, recordBytes: number): number[] => {
+        const headers = Array.from({ length: count }, () => ({ name: 'tag', value: fromText('a') }))
+        const value = new Uint8Array(recordBytes - encodeRecord({ headers }).length)
+        return [...pairsOf([frameOf([{ headers, value }])], SEGMENT, NAMES)].filter((_, at) => at % 2 === 0)
+      }
+      expect([hashesOf(8, 60), hashesOf(9, 143), hashesOf(9, 144)])
+        .to.deep.equal([Array(8).fill(ofHeader), [ANY_HASH], Array(9).fill(ofHeader)])
+    }
+  })
+
+  it('lead to exactly the records that match a selector, within a range and in both orders', () => {
+    fc.assert(
+      fc.property(recordsWith(8), selectors, fc.nat(2), fc.boolean(), (records, selector, from, newestFirst) => {
+        const pairs = indexPairsOf([frameOf(records)], SEGMENT, NAMES)
+        const to = records.length - 1
+        const expected = [...records.keys()].slice(from, to)
+          .filter(ordinal => matches(selector, new RecordTerms(encodeRecord(records[ordinal]!))))
+
+        expect([...candidatesOf(hashSelector(selector), seekInBuckets(() => pairs), { from, to, newestFirst })])
+          .to.deep.equal(newestFirst ? expected.reverse() : expected)
+      }),
+      RUNS
+    )
+  })
+
+  it('let the caller pause during a long intersection without results', () => {
+    const alternating = Uint32Array.from({ length: 2_400 }, (_, at) => at % 2 === 0 ? 1 + at / 2 % 2 : at >> 1)
+    const both = { clauses: [[1, 2]], hashes: [1, 2], hasHeaders: true }
+
+    expect([...candidatesOf(both, seekInBuckets(() => alternating), { from: 0, to: 1_200, newestFirst: false })])
+      .to.deep.equal([STILL_SEARCHING, STILL_SEARCHING])
+  })
+
+  it("don't let a key pose as a header", () => {
+    const record = new RecordTerms(encodeRecord({ key: fromText('\x03tag\x02a'), headers: [] }))
+
+    expect(matches([[headerTerm('tag', fromText('a'))]], record)).to.equal(false)
+  })
+})

@@ -9,6 +9,11 @@ export function sha256 (bytes: Uint8Array): Uint8Array {
   return hash('sha256', bytes, 'buffer')
 }
 
+/** Returns the SHA-256 of `bytes` in hexadecimal digits. That is faster than `sha256`, which allocates a buffer. */
+export function sha256Hex (bytes: Uint8Array): string {
+  return hash('sha256', bytes, 'hex')
+}
+
 /**
  * Writes the SHA-256 of `bytes` into `target` at `at`. For a Buffer it goes through a latin1 string: Node creates that
  * four times as fast as bytes, because nothing is allocated outside V8's heap.

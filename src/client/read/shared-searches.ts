@@ -1,13 +1,13 @@
 import { onAbort } from '../../base/abort.js'
 import { InvalidArgumentError, UpgradeNeededError } from '../../base/errors.js'
 import { FOUND_MAX, REQUEST_TERMS_MAX } from '../../chain/pb/options.pb.js'
-import { countTerms, matches, SELECTORS_LEVEL } from '../../chain/selector.js'
+import { countTerms, SelectorLookup, SELECTORS_LEVEL } from '../../chain/selector.js'
 import { isOneKey, KeyFinder } from './key-finder.js'
 import type { Height } from '../../chain/index.js'
-import type { KeyPage, KeyQuery } from './key-finder.js'
+import type { FoundBlock, KeyPage, KeyQuery } from './key-finder.js'
 import type { ReaderContext } from './read-plan.js'
 
-/** the most reads in one search. Each of them is compared with every record of the answer */
+/** the most reads in one search. One page then has room for 16 records of each */
 const SHARING_READS_MAX = 64
 
 /** The result of a search for the oldest records first. */
@@ -107,9 +107,12 @@ export class SharedSearches {
     try {
       const selector = searches.flatMap(({ query }) => query.selector)
       const page = await this.findAlone({ ...searches[0]!.query, selector }, abandoned.signal)
-      for (const { query, result } of searches) {
-        result.resolve({ ...page, found: page.found.filter(({ terms }) => matches(query.selector, terms)) })
+      const lookup = new SelectorLookup(searches.map(({ query }) => query.selector))
+      const shares = searches.map((): FoundBlock[] => [])
+      for (const found of page.found) {
+        lookup.matchedBy(found.terms).forEach(place => shares[place]!.push(found))
       }
+      searches.forEach(({ result }, place) => result.resolve({ ...page, found: shares[place]! }))
     } catch (err) {
       if (err instanceof InvalidArgumentError || err instanceof UpgradeNeededError) {
         // One selector may be at fault, for example with a header that isn't indexed. Only its read must fail.

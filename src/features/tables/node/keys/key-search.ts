@@ -28,7 +28,7 @@ import {
 import { FOUND_MAX } from '../../../../chain/pb/options.pb.js'
 import { GenerationReader } from '../../../../client/read/generation-reader.js'
 import { fingerprintOf, whyNotIndexed } from '../../../../protocols/find/service.js'
-import { matches, RecordTerms } from '../../../../chain/selector.js'
+import { RecordTerms, SelectorLookup } from '../../../../chain/selector.js'
 import { SUMMARY_SEGMENTS } from '../../../../storage/segments/key-summaries.js'
 import { candidatesOf, hashSelector, seekInBuckets, STILL_SEARCHING } from './candidates.js'
 import { indexedNamesOf, indexedRecordAt } from './index-pairs.js'
@@ -104,6 +104,7 @@ interface PreparedQuery extends Query {
   readonly names: IndexedNames
   readonly forIndexes: HashedSelector
   readonly forSummaries: HashedSelector
+  readonly forRecords: SelectorLookup
 }
 
 /** The records that a search has found so far, and its limits. */
@@ -437,7 +438,7 @@ export class KeySearch {
             ordinal = ordinals.next().value
           }
           this.#verify(segment, frame)
-          const found = recordsIn(frame, wanted, selector, { segment, settings })
+          const found = recordsIn(frame, wanted, query.forRecords, { segment, settings })
           results.add(newestFirst ? found.reverse() : found)
         }
         await results.yield()
@@ -599,6 +600,7 @@ function prepare (query: Query, { settings }: Descriptor): PreparedQuery {
   return {
     ...query,
     names: indexedNamesOf(settings),
+    forRecords: new SelectorLookup([query.selector]),
     forIndexes: hashSelector(query.selector),
     forSummaries: hashSelector(query.selector, { isForSummary: true })
   }
@@ -619,7 +621,7 @@ function checkOnlyKeys (selector: Selector, settings: Settings): void {
 function recordsIn (
   frame: Frame,
   wanted: ReadonlySet<Height>,
-  selector: Selector,
+  selector: SelectorLookup,
   { segment, settings }: { readonly segment: SegmentId, readonly settings: Settings }
 ): FoundRecord[] {
   const found: FoundRecord[] = []
@@ -628,7 +630,7 @@ function recordsIn (
     if (wanted.has(cursor.height)) {
       left--
       const record = indexedRecordAt(cursor, settings)
-      if (record != null && matches(selector, new RecordTerms(record))) {
+      if (record != null && selector.matchedBy(new RecordTerms(record)).length > 0) {
         found.push({ height: cursor.height, survivor: encodeSurvivor(id, cursor) })
       }
     }

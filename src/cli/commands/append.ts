@@ -89,7 +89,7 @@ export const command = defineCommand('append <stream> [files..]', 'append lines 
           { min: '0s', max: '1min', unit: 'ms' },
           'time that a block may wait for others to share its frame, while earlier frames are in flight'
         ),
-        default: '2ms'
+        default: '5ms'
       }),
   // a log is shipped for as long as the machine runs, whether the cluster serves already or not
   needs: ({ follow }) =>

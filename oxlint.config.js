@@ -51,6 +51,12 @@ const denseForms = [
       'Move the assignment into a statement of its own. Only `return this.#x ??= …` may assign inside an expression.'
   }
 ]
+const uncountedBuffer = {
+  selector: 'MemberExpression[object.name="Buffer"][property.name=/^(allocUnsafe|allocUnsafeSlow|concat)$/]',
+  message: 'Buffers that are not counted cause full garbage collections: use the functions of src/base/garbage.ts.'
+}
+const currentDate = { selector: 'NewExpression[callee.name="Date"][arguments.length=0]', message: clockMessage }
+const simulatedSyntax = [anySignal, race, abortListener, ...denseForms, currentDate]
 const skippedTest = {
   selector:
     'MemberExpression:matches([object.name=/^(it|describe|context)$/], [object.type="ThisExpression"])[property.name="skip"]',
@@ -152,11 +158,16 @@ export default defineConfig({
             }
           ]
         }],
-        'eslint-js/no-restricted-syntax': ['error', anySignal, race, abortListener, ...denseForms, {
-          selector: 'NewExpression[callee.name="Date"][arguments.length=0]',
-          message: clockMessage
-        }]
+        'eslint-js/no-restricted-syntax': ['error', ...simulatedSyntax]
       }
+    },
+    // Records pass through these files.
+    {
+      files: [
+        'src/{actors,protocols,storage/disk,storage/segments,node/services}/**/*.ts',
+        'src/features/kafka/{fetch/*,produce/*,wire/*,server/received-bytes}.ts'
+      ],
+      rules: { 'eslint-js/no-restricted-syntax': ['error', ...simulatedSyntax, uncountedBuffer] }
     },
     // creates keys and cluster files for a user, outside of any simulation
     { files: ['src/base/files/fresh-file.ts'], rules: { 'no-restricted-imports': 'off' } },

@@ -35,7 +35,8 @@ const SUITES = {
     'faults/racing-conditions.test.ts',
     'faults/restoring-archives.test.ts',
     'faults/restoring-clusters.test.ts',
-    'faults/restoring-streams.test.ts'
+    'faults/restoring-streams.test.ts',
+    'memory/large-records.test.ts'
   ],
   '--checkout': ['checkout']
 }

@@ -15,6 +15,8 @@ export const UNOPTIMIZED = IS_WINDOWS ? [] : ['sh', '-c', 'exec "$0" --no-opt "$
 export interface ProcessOptions {
   /** lets V8 optimize the nodes, for long runs @default false */
   readonly isOptimized?: boolean
+  /** a module that each node loads first. Such nodes are optimized, and need a Unix shell @default none */
+  readonly preload?: URL
   /** returns the zone of node `index` @default none */
   readonly zone?: (index: number) => string
   /** further options of `catenary node` @default none */
@@ -35,9 +37,11 @@ export class ProcessCluster extends Cluster<TestnetNode> {
 
   static async start (
     nodes: number,
-    { isOptimized = false, zone, settings = [] }: ProcessOptions = {}
+    { isOptimized = false, preload, zone, settings = [] }: ProcessOptions = {}
   ): Promise<ProcessCluster> {
     const dir = await mkdtemp(join(tmpdir(), 'catenary-processes-'))
+    const plain = isOptimized ? [] : UNOPTIMIZED
+    const command = preload == null ? plain : ['sh', '-c', `exec "$0" --import "${preload.href}" "$@"`]
     try {
       await initCluster(dir, { nodes, zone, open: true })
       return new ProcessCluster(
@@ -46,7 +50,7 @@ export class ProcessCluster extends Cluster<TestnetNode> {
           nodes,
           data: dir,
           settings: () => settings,
-          command: () => isOptimized ? [] : UNOPTIMIZED
+          command: () => command
         })
       )
     } catch (err) {

@@ -137,6 +137,28 @@ eachMaps(maps => {
       ).to.equal(`${!maps.copies} false ${bytes.length}\n`)
     })
 
+    if (maps.window != null) {
+      it('stays mapped as a window while any view of one of its pieces is referenced', () => {
+        const script = `
+          import { openSync } from 'node:fs'
+          import { loadMaps } from '${MODULE}'
+          const window = new WeakRef(loadMaps('addon').window(openSync(${JSON.stringify(path)}, 'r'), 0, 1000))
+          const isAlive = async () => {
+            await new Promise(resolve => setImmediate(resolve))
+            globalThis.gc()
+            return window.deref() != null
+          }
+          const views = [new Uint8Array(window.deref().piece(997, 2000).buffer, 1)]
+          console.log([await isAlive(), views[0].join()].join(' '))
+          views.length = 0
+          console.log(String(await isAlive()))`
+
+        expect(
+          execFileSync(process.execPath, ['--expose-gc', '--input-type=module', '--eval', script], { encoding: 'utf8' })
+        ).to.equal(`true ${bytes.subarray(998, 1000).join()}\nfalse\n`)
+      })
+    }
+
     it('can be collected, and can outlive its process, without a fault in the count of external memory', async () => {
       // From Node.js 24 on, V8 ends the process if that count becomes negative.
       await truncate(path, 64 * 1024 * 1024)

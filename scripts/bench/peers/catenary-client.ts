@@ -1,4 +1,4 @@
-import { tuneCollector } from '../../../src/cli/process/v8-flags.js'
+import { tuneCollector } from '../../../src/node/start/tune-collector.js'
 import { connect } from '../../../src/api/connect.js'
 import { folder, publish } from '../../../src/features/publish/index.js'
 import type { Stream } from '../../../src/api/surface.js'

@@ -1,3 +1,4 @@
+import { joinBuffers } from '../../base/garbage.js'
 import { framesOf } from '../../chain/index.js'
 import type { Frame, Height } from '../../chain/index.js'
 import type { ReadableStore } from '../../storage/segment-store.js'
@@ -16,7 +17,7 @@ export async function readLog (store: ReadableStore, from: Height, read: Readabl
   }
   await store.load(from, store.end, PIECE_BYTES)
 
-  return Buffer.concat(read(from, store.end, PIECE_BYTES))
+  return joinBuffers(read(from, store.end, PIECE_BYTES))
 }
 
 /** Yields all frames of a log. @throws {CorruptSegmentError} */

@@ -3,6 +3,7 @@ import '../../base/polyfill.js'
 
 export { CLUSTER_FILE, initCluster, nodeFolder, readClusterFile } from '../../node/start/cluster-file.js'
 export { nativeParts } from '../../node/start/native-parts.js'
+export { tuneCollector } from '../../node/start/tune-collector.js'
 export { createNode } from './create-node.js'
 export { startTestCluster } from './test-cluster.js'
 export type { ClusterFile, ClusterNode, InitOptions } from '../../node/start/cluster-file.js'

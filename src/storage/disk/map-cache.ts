@@ -1,4 +1,5 @@
 /** Caches maps of files, and releases the least recently used ones when there are too many. */
+import { collectMaps } from '../../base/garbage.js'
 import { lruCache } from '../../base/lru-cache.js'
 import type { LRUCache } from '../../base/lru-cache.js'
 
@@ -6,6 +7,8 @@ import type { LRUCache } from '../../base/lru-cache.js'
 export const MAPS_MAX = 16_384
 /** most bytes of copies that are kept on platforms without maps: a few indexes of full segments */
 export const COPIES_BYTES_MAX = 64 * 1024 * 1024
+/** Fewer released maps wait for the next garbage collection, instead of causing one. */
+const COLLECTED_MAPS_MIN = 32
 
 interface Kept {
   readonly value: unknown
@@ -60,10 +63,14 @@ export class MapCache {
 
   /** Releases all maps. Their pages count as memory of this process, also if nothing reads them. */
   clear (): void {
+    const isWorthCollecting = this.size >= COLLECTED_MAPS_MIN
     this.#kept.clear()
     this.#copiedBytes = 0
     this.#last = undefined
     this.#lastValue = undefined
+    if (isWorthCollecting) {
+      collectMaps()
+    }
   }
 
   #keep (owner: object, kept: Kept): Kept {

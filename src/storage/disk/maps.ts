@@ -7,10 +7,12 @@ import { createRequire } from 'node:module'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { getSystemErrorName } from 'node:util'
+import { allocateBuffer, noteAllocated } from '../../base/garbage.js'
 import { addon, addonProblem } from '../../base/addon.js'
 import { StorageError } from '../../base/errors.js'
 import { MODULE_URL } from '../../base/module-url.js'
 import { IS_WINDOWS } from '../../base/platform.js'
+import type { MapWindow } from './disk.js'
 
 /** in order of preference */
 export const MAP_KINDS = ['addon', 'mmap-io', 'reads'] as const
@@ -28,6 +30,8 @@ export interface Maps {
    * descriptor, and is released when nothing references it.
    */
   map(fd: number, from: number, bytes: number): Buffer
+  /** Works like `map`, but V8 only counts the pieces as its memory. Each piece keeps the returned object alive. */
+  readonly window?: (fd: number, from: number, bytes: number) => MapWindow
   /**
    * Returns true if all of this part of a map, which begins at a page, is in memory; false if it isn't or the system
    * can't tell.
@@ -46,7 +50,10 @@ interface MmapIo {
 interface NativeMaps {
   /** returns the system's error number on failure */
   map(fd: number, from: number, bytes: number): Buffer | number
+  window(fd: number, from: number, bytes: number): object | number
+  piece(window: object, from: number, to: number): Buffer
   isInMemory(piece: Buffer): boolean
+  isInMemory(window: object, from: number, to: number): boolean
 }
 
 const reads: Maps = {
@@ -151,16 +158,35 @@ function ofAddon (): Maps {
   return {
     kind: 'addon',
     copies: false,
-    map: (fd, from, bytes) => {
-      const map = maps.map(fd, from, bytes)
-      if (typeof map === 'number') {
-        const code = getSystemErrorName(-map)
-        throw Object.assign(new Error(`${code}: mmap of ${bytes} bytes from ${from}`), { code, syscall: 'mmap' })
-      }
-      return map
-    },
+    map: (fd, from, bytes) => unlessFailed(maps.map(fd, from, bytes), from, bytes),
+    window: (fd, from, bytes) => windowOf(maps, unlessFailed(maps.window(fd, from, bytes), from, bytes), bytes),
     isInMemory: piece => maps.isInMemory(piece)
   }
+}
+
+/** @throws if the addon has returned the number of an error instead of a map */
+function unlessFailed<T extends object> (map: T | number, from: number, bytes: number): T {
+  if (typeof map === 'number') {
+    const code = getSystemErrorName(-map)
+    throw Object.assign(new Error(`${code}: mmap of ${bytes} bytes from ${from}`), { code, syscall: 'mmap' })
+  }
+
+  return map
+}
+
+function windowOf (maps: NativeMaps, handle: object, length: number): MapWindow {
+  const window: MapWindow = {
+    length,
+    piece: (from, to) => {
+      const piece = maps.piece(handle, Math.min(from, to, length), Math.min(to, length))
+      Object.assign(piece.buffer, { window })
+      noteAllocated(piece.length)
+      return piece
+    },
+    isInMemory: (from, to) => maps.isInMemory(handle, Math.min(from, to, length), Math.min(to, length))
+  }
+
+  return window
 }
 
 /** Checks that a binary that loads can map a file. @throws if it can't */
@@ -181,7 +207,7 @@ function checked (maps: Maps): Maps {
 
 /** Returns a copy of a part of a file, all of which must exist. */
 function readAll (fd: number, from: number, bytes: number): Buffer {
-  const copy = Buffer.allocUnsafeSlow(bytes)
+  const copy = allocateBuffer(bytes)
   let filled = 0
   while (filled < bytes) {
     const read = readSync(fd, copy, filled, bytes - filled, from + filled)

@@ -2,6 +2,7 @@
  * Passes the small writes of one turn to an I/O thread together, whichever files they are for. Waking a thread for a
  * write, and being woken by it, costs several times as much as copying a few KiB into the page cache.
  */
+import { allocatePooled } from '../../base/garbage.js'
 import { addon } from '../../base/addon.js'
 import { bytesOf } from './journal-batch.js'
 
@@ -77,7 +78,7 @@ export class WriteCombiner {
       call.bytes += ROW_BYTES + write.bytes
     }
     await Promise.all(calls.map(async ({ writes, bytes }) => {
-      await this.#call(writes, Buffer.allocUnsafe(bytes))
+      await this.#call(writes, allocatePooled(bytes))
     }))
   }
 

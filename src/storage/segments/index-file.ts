@@ -1,5 +1,6 @@
 /** Writes and checks index files. */
 import { createHash } from 'node:crypto'
+import { allocateBuffer } from '../../base/garbage.js'
 import { bytesEqual } from '../../chain/index.js'
 import { isMissing, isUnreadable, refusal, writeWhole } from '../disk/disk.js'
 import { encodeIndex, indexHeaderFault, takeChecksum } from './sealed-index.js'
@@ -73,7 +74,7 @@ export async function checkIndex (disk: Disk, path: string, place: SealPlace): P
 /** Reads all of it in chunks: an index can have a tenth of its segment's size, and other work has to continue. */
 async function isWhole (file: DiskFile, place: SealPlace): Promise<boolean> {
   const size = await file.size()
-  const piece = Buffer.allocUnsafeSlow(Math.min(size, PIECE_BYTES))
+  const piece = allocateBuffer(Math.min(size, PIECE_BYTES))
   const hash = createHash('sha256')
   let checksum: Uint8Array | undefined
 

@@ -6,6 +6,7 @@
  * An erasure may replace the file at any time, by a file with other offsets. So after a failed read, the directory is
  * loaded again. If the directory has changed, the read is repeated.
  */
+import { allocateBuffer, allocatePooled } from '../../base/garbage.js'
 import { crc32c } from '../../base/crc32c.js'
 import {
   anchorEndOf,
@@ -85,7 +86,7 @@ export class PackedSegment {
   ): Promise<SegmentContent & { readonly packed: PackedSegment }> {
     const path = `${files.path}.packed`
     const header = await usingFile(context.disk, path, 'read', async file => {
-      await file.read(Buffer.allocUnsafe(DIRECTORY_GUESS_BYTES), Math.max(0, await file.size() - DIRECTORY_GUESS_BYTES))
+      await file.read(allocatePooled(DIRECTORY_GUESS_BYTES), Math.max(0, await file.size() - DIRECTORY_GUESS_BYTES))
       return await readSegmentHeader(file)
     })
     if (header.segment !== segment) {
@@ -439,7 +440,7 @@ async function readExtents (
   extents: readonly Extent[]
 ): Promise<Array<{ readonly extent: Extent, readonly bytes: Uint8Array }>> {
   const { offset } = extents[0]!
-  const memory = Buffer.allocUnsafeSlow(extents.reduce((sum, { length }) => sum + length, 0))
+  const memory = allocateBuffer(extents.reduce((sum, { length }) => sum + length, 0))
   const bytes = memory.subarray(0, await usingFile(disk, path, 'read', async file => await file.read(memory, offset)))
 
   return extents.map(extent => ({

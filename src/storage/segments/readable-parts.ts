@@ -3,6 +3,7 @@
  * ends the process; if it is slow, reading from a map blocks the whole process. So parts that haven't been read from
  * the disk since the file was opened, or are no longer in memory, are first read with normal I/O.
  */
+import { allocatePooled } from '../../base/garbage.js'
 import { diskFault } from './segment-recovery.js'
 import type { Disk, DiskFile } from '../disk/disk.js'
 
@@ -80,7 +81,7 @@ export class ReadableParts {
 
   async #read (chunks: readonly number[]): Promise<void> {
     const { disk, path } = this.#options
-    const memory = Buffer.allocUnsafe(CHUNK_BYTES)
+    const memory = allocatePooled(CHUNK_BYTES)
     let file: DiskFile | undefined
     try {
       file = await disk.open(path, 'read')

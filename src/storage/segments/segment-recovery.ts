@@ -5,6 +5,7 @@
  * cut. It is usually a torn write, but the mark lags, so it may as well be damage to blocks that were acknowledged. The
  * file alone can't tell (Alagappan et al., "Protocol-Aware Recovery for Consensus-Based Storage", FAST 2018).
  */
+import { allocatePooled } from '../../base/garbage.js'
 import { bytesEqual, hashToId, idToHash, parseFrame, verifyFrame } from '../../chain/index.js'
 import { CorruptSegmentError } from '../../base/errors.js'
 import { failure, isMissing, isUnreadable, refusal, zeroPieces } from '../disk/disk.js'
@@ -270,7 +271,7 @@ async function writeAgain (file: DiskFile, index: OpenIndex, mark: Height, log: 
   }
 
   let offset = index.offsetAt(frameOfOrdinal(index, Math.max(0, mark - index.baseHeight)))
-  const memory = Buffer.allocUnsafe(Math.min(COPY_BYTES, log.offset - offset))
+  const memory = allocatePooled(Math.min(COPY_BYTES, log.offset - offset))
   while (offset < log.offset) {
     const piece = memory.subarray(
       0,

@@ -14,6 +14,7 @@ import {
   verifyAhead,
   verifyFrame
 } from '../../chain/index.js'
+import { allocateBuffer } from '../../base/garbage.js'
 import { InvalidFrameError } from '../../base/errors.js'
 import { ZEROS } from '../disk/disk.js'
 import type { Frame, Height, Timestamp } from '../../chain/index.js'
@@ -76,7 +77,7 @@ export async function* walkFrames (
   while (at.offset < limit) {
     const usual = Math.min(Math.max(firstBytes, memory.length * CHUNK_GROWTH), CHUNK_BYTES)
     const wanted = Math.min(Math.max(usual, nextBytes), limit - at.offset)
-    memory = wanted > memory.length ? Buffer.allocUnsafeSlow(wanted) : memory
+    memory = wanted > memory.length ? allocateBuffer(wanted) : memory
     const chunk = memory.subarray(0, await file.read(memory.subarray(0, wanted), at.offset))
     const frames: Frame[] = []
     const { offset } = at
@@ -159,7 +160,7 @@ async function frameHere (
 
 /** Returns the number of bytes from `offset` to the last one before `limit` that isn't zero. */
 export async function usedBytesFrom (file: ReadableFile, offset: number, limit: number): Promise<number> {
-  const memory = Buffer.allocUnsafeSlow(Math.max(0, Math.min(ZEROS.length, limit - offset)))
+  const memory = allocateBuffer(Math.max(0, Math.min(ZEROS.length, limit - offset)))
   let used = 0
 
   for (let at = offset; at < limit;) {

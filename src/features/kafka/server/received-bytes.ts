@@ -1,3 +1,5 @@
+import { joinBuffers } from '../../../base/garbage.js'
+
 /** The bytes that have arrived on a connection and weren't processed yet. They are copied only to join chunks. */
 export class ReceivedBytes {
   length = 0
@@ -14,7 +16,7 @@ export class ReceivedBytes {
   /** Returns at least the first `length` bytes in one piece, without removing them. */
   peek (length: number): Buffer {
     if (this.#chunks[0]!.length < length) {
-      this.#chunks = [Buffer.concat(this.#chunks)]
+      this.#chunks = [joinBuffers(this.#chunks)]
     }
 
     return this.#chunks[0]!

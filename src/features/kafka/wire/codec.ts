@@ -1,4 +1,5 @@
 /** Decodes requests and encodes responses of Kafka's protocol, as the files in `messages/` declare them. */
+import { allocatePooled } from '../../../base/garbage.js'
 import { fromHex, fromText, toHex, toText } from '../../../chain/index.js'
 import { ProtocolError } from '../../../base/errors.js'
 import { hasVersion } from './schema.js'
@@ -222,7 +223,7 @@ class Writer {
   readonly #version: number
   readonly #isFlexible: boolean
   readonly #parts: Uint8Array[] = []
-  #buffer = Buffer.allocUnsafe(INITIAL_BYTES)
+  #buffer = allocatePooled(INITIAL_BYTES)
   #at = 0
   #partBytes = 0
 
@@ -378,14 +379,14 @@ class Writer {
     if (this.#at > 0) {
       this.#parts.push(this.#buffer.subarray(0, this.#at))
       this.#partBytes += this.#at
-      this.#buffer = Buffer.allocUnsafe(INITIAL_BYTES)
+      this.#buffer = allocatePooled(INITIAL_BYTES)
       this.#at = 0
     }
   }
 
   #reserve (length: number): void {
     if (this.#at + length > this.#buffer.length) {
-      const grown = Buffer.allocUnsafe(Math.max(this.#at + length, this.#buffer.length * 2))
+      const grown = allocatePooled(Math.max(this.#at + length, this.#buffer.length * 2))
       grown.set(this.#buffer.subarray(0, this.#at))
       this.#buffer = grown
     }

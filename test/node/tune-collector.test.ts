@@ -2,7 +2,7 @@ import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import { expect } from 'chai'
 
-const ENGINE = new URL('../../src/cli/process/v8-flags.js', import.meta.url).href
+const ENGINE = new URL('../../src/node/start/tune-collector.js', import.meta.url).href
 
 /** Makes V8 start a full mark on its own, by allocating more external memory than it tolerates. */
 const MARKED_ONCE = `

@@ -38,10 +38,21 @@ export function areHashesWanted (): boolean {
   return framesToKeep > 0 && framesToKeep-- > 0
 }
 
-/** Computes the chain from the frame's own header. @param hashes - receives the whole hash of each block */
-export function linksOf (frame: Uint8Array, height: Height, count: number, hashes?: Uint8Array): Links {
+/**
+ * Computes the chain from the frame's own header.
+ *
+ * @param hashes - receives the whole hash of each block
+ * @param hints - the frame's `hints`
+ */
+export function linksOf (
+  frame: Uint8Array,
+  height: Height,
+  count: number,
+  hashes?: Uint8Array,
+  hints?: Uint8Array
+): Links {
   const links = newLinks(height, count)
-  link(frame, links.lastHash, links.prefixes, hashes, links.leaves)
+  link(frame, links.lastHash, links.prefixes, hashes, links.leaves, hints)
 
   return links
 }
@@ -100,9 +111,10 @@ function link (
   lastHash: Uint8Array,
   prefixes?: Uint32Array,
   hashes?: Uint8Array,
-  leaves?: Uint8Array
+  leaves?: Uint8Array,
+  hints?: Uint8Array
 ): void {
-  if (!frameChain.link(frame, lastHash, prefixes, hashes, leaves)) {
+  if (!frameChain.link(frame, lastHash, prefixes, hashes, leaves, hints)) {
     throw new InvariantError(`${frame.length} bytes were treated as a frame, but their blocks don't match their header`)
   }
 }

@@ -38,7 +38,8 @@ const chains = Object.entries({
 function linked (
   chain: FrameChain,
   bytes: Uint8Array,
-  count: number
+  count: number,
+  hints?: Uint8Array
 ): { lastHash: string, prefixes: string, hashes: string, leaves: string } | undefined {
   const margin = 64
   const lastHash = Buffer.alloc(32 + 2 * margin, 0xa5)
@@ -47,7 +48,7 @@ function linked (
   const leaves = Buffer.alloc(Math.ceil(count / 16) * 32 + 2 * margin, 0xa5)
   const within = <T extends Uint8Array | Uint32Array>(array: T): T => array.subarray(margin, array.length - margin) as T
 
-  const isLinked = chain.link(bytes, within(lastHash), within(prefixes), within(hashes), within(leaves))
+  const isLinked = chain.link(bytes, within(lastHash), within(prefixes), within(hashes), within(leaves), hints)
   for (const array of [lastHash, hashes, prefixes, leaves]) {
     const outside = [...array.subarray(0, margin), ...array.subarray(array.length - margin)]
     expect(outside.every(value => value === 0xa5 || value === 0xa5a5a5a5)).to.equal(true)
@@ -119,6 +120,21 @@ for (const [name, chain] of chains) {
         expect(linked(chain, Buffer.concat([Buffer.alloc(3), golden]).subarray(3), count)).to.deep.equal(expected)
       })
     }
+
+    it('has the same hashes with right hints, and with any wrong one', () => {
+      for (const [offset, count] of [[0, 64], [1, 255], [15, 258], [7, 530]] as const) {
+        const blocks = Array.from({ length: count }, (_, index) => Buffer.alloc(index % 70, index))
+        const frame = unplacedFrame(blocks)
+        fillFrame(frame, { ...place, height: place.height + offset })
+        const expected = linked(pureChain, frame.bytes, count)
+        expect(linked(chain, frame.bytes, count, frame.leaves)).to.deep.equal(expected)
+        for (let at = 0; at < frame.leaves!.length; at += 32) {
+          const hints = Uint8Array.from(frame.leaves!)
+          hints[at]! ^= 1
+          expect(linked(chain, frame.bytes, count, hints)).to.deep.equal(expected)
+        }
+      }
+    })
 
     it('hashes data of every length around the rounds of SHA-256 and the sizes that are hashed in one piece', () => {
       const sizes = [

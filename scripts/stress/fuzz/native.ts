@@ -96,6 +96,10 @@ async function compareChains (frame: Buffer): Promise<boolean> {
   const expected = await outputsOf((...outputs) => pureChain.link(frame, ...outputs))
   for (const link of [chain.link, chain.linkEach, chain.linkInLanes]) {
     deepStrictEqual(await outputsOf((...outputs) => link(frame, ...outputs)), expected)
+    const [, , wrongHints, rightHints] = expected
+    for (const hints of [rightHints, wrongHints]) {
+      deepStrictEqual(await outputsOf((...outputs) => link(frame, ...outputs, hints)), expected)
+    }
   }
   deepStrictEqual(
     await outputsOf(async (last, prefixes, hashes, leaves) =>

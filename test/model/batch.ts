@@ -23,6 +23,7 @@ export const MARKS = [
   'won over decided blocks',
   'won over undecided blocks',
   'decided by a later master',
+  'decided by a follower',
   'seal decided by a later master',
   'seal lost',
   'certified',
@@ -59,6 +60,7 @@ export interface Shared {
   readonly locals: Locals
   readonly messages: Messages
   readonly broken: ReadonlySet<BrokenName>
+  readonly hasReaders: boolean
 }
 
 export class Batch {
@@ -93,7 +95,7 @@ export class Batch {
       events.forEach(event => {
         this.#step(event)
       })
-      this.#step({ type: 'flush' })
+      this.#step({ type: 'flush', hasReaders: this.#shared.hasReaders })
       violation = hasCommitNotice(this.#core) ? UNTOLD : undefined
     } catch (err) {
       if (!(err instanceof InvariantError)) {

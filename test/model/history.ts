@@ -171,6 +171,10 @@ export class Histories {
       marks.push('decided in the successor')
     }
 
+    if (local.core.role === 'follower') {
+      marks.push('decided by a follower')
+    }
+
     return { ...facts, decided, epochs }
   }
 

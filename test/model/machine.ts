@@ -36,6 +36,7 @@ export class Machine implements Shared {
   readonly locals: Locals
   readonly messages: Messages
   readonly broken: ReadonlySet<BrokenName>
+  readonly hasReaders: boolean
 
   readonly #lazy: boolean
   readonly #marks: Bounds['marks']
@@ -45,12 +46,13 @@ export class Machine implements Shared {
     locals: Locals,
     messages: Messages,
     broken: ReadonlySet<BrokenName>,
-    { lazy = false, marks }: Pick<Bounds, 'lazy' | 'marks'>
+    { lazy = false, marks, readers = false }: Pick<Bounds, 'lazy' | 'marks' | 'readers'>
   ) {
     this.blocks = blocks
     this.locals = locals
     this.messages = messages
     this.broken = broken
+    this.hasReaders = readers
     this.#lazy = lazy
     this.#marks = marks
   }

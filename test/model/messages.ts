@@ -3,7 +3,7 @@
  * of times, in any order, or never, so loss, duplication and reordering need nothing of their own.
  */
 import { FAKE_ROOT, fakeSignature } from '../replication/fixtures.js'
-import { messageText } from '../replication/trace.js'
+import { messageText, othersText } from '../replication/trace.js'
 import type { Certificate, Receipt } from '../../src/chain/index.js'
 import type { InboundMessage, OutboundMessage } from '../../src/replication/index.js'
 import type { Opening } from '../simulation/core/opening.js'
@@ -74,9 +74,9 @@ export class Messages {
         const log = last == null ? prev : this.#blocks.idOf(segment, last.lastHash)
         return `append e${content.epoch} start ${content.start} after "${this.#blocks.at(prev).text}" to "${
           this.#blocks.at(log).text
-        }" commit ${content.commitEnd}${content.proofEnd == null ? '' : ` proof ${content.proofEnd}`}${
-          receiptText(content.certificate)
-        }`
+        }" commit ${content.commitEnd}${othersText(content)}${
+          content.proofEnd == null ? '' : ` proof ${content.proofEnd}`
+        }${receiptText(content.certificate)}`
       }
       case 'appendAnswer':
         return `${messageText(content)} of "${this.#blocks.at(this.#blocks.idOf(segment, content.durableHash)).text}"${

@@ -23,6 +23,8 @@ export interface Bounds {
   readonly marks?: 'always' | 'sometimes'
   /** readers ask masters for receipts @default false */
   readonly receipts?: boolean
+  /** all shards have readers, so that followers commit by themselves @default false */
+  readonly readers?: boolean
 }
 
 export interface Scenario {
@@ -83,6 +85,30 @@ export const SCENARIOS: readonly Scenario[] = [
     reaches: [...SEALS, ...OPENS]
   },
   {
+    name: 'followers that commit, with elections',
+    bounds: { heights: [1], elections: [2], deaths: 0, syncs: 1, seals: false, oldWords: false, readers: true },
+    reaches: [...ELECTIONS, 'decided by a follower']
+  },
+  {
+    name: 'followers that commit, with a seal after data',
+    bounds: { heights: [2], elections: [1], deaths: 0, syncs: 0, seals: true, oldWords: false, readers: true },
+    reaches: [...ELECTIONS, ...SEALS, 'decided by a follower']
+  },
+  {
+    name: 'followers that commit, on a machine that loses its power',
+    bounds: {
+      heights: [1],
+      elections: [1],
+      deaths: 1,
+      syncs: 0,
+      seals: false,
+      oldWords: false,
+      lazy: true,
+      readers: true
+    },
+    reaches: [...DEATHS, ...DOUBT, 'decided by a follower']
+  },
+  {
     name: 'a seal after data',
     bounds: { heights: [2], elections: [1], deaths: 0, syncs: 0, seals: true, oldWords: false },
     reaches: [...ELECTIONS, ...SEALS]
@@ -110,6 +136,11 @@ export const QUICK: readonly Scenario[] = [
     name: 'receipts for readers',
     bounds: { heights: [1], elections: [1], deaths: 0, syncs: 0, seals: false, oldWords: false, receipts: true },
     reaches: RECEIPTS
+  },
+  {
+    name: 'followers that commit, and a death',
+    bounds: { heights: [1], elections: [1], deaths: 1, syncs: 1, seals: false, oldWords: false, readers: true },
+    reaches: [...DEATHS, 'decided by a follower']
   },
   {
     name: 'a death, with or without a mark',

@@ -85,6 +85,9 @@ export class Script {
     flush: args => {
       this.#step(args.shard, { type: 'flush' })
     },
+    readers: args => {
+      this.#step(args.shard, { type: 'flush', hasReaders: args.words[1] !== 'none' })
+    },
     deliver: args => {
       this.#deliver(args.words, args.number('count', Infinity), args.number('skip', 0))
     },

@@ -33,6 +33,10 @@ function doubtText (doubt: number | undefined): string {
   return doubt == null ? '' : ` in doubt of e${doubt}`
 }
 
+export function othersText ({ othersEnd }: { readonly othersEnd?: number }): string {
+  return othersEnd == null ? '' : ` others ${othersEnd}`
+}
+
 export function messageText (message: OutboundMessage | InboundMessage): string {
   switch (message.type) {
     case 'preVote':
@@ -45,16 +49,18 @@ export function messageText (message: OutboundMessage | InboundMessage): string 
       const frames = 'range' in message
         ? message.range.from === message.range.to ? '' : ` [${message.range.from},${message.range.to})`
         : message.frames.map(frame => ` ${frameText(frame)}`).join('')
-      return `append e${message.epoch} start ${message.start} prev ${message.prev}${frames} commit ${message.commitEnd} round ${message.round}${
-        message.proofEnd == null ? '' : ` proof ${message.proofEnd}`
-      }${message.certificate == null ? '' : ' certificate'}`
+      return `append e${message.epoch} start ${message.start} prev ${message.prev}${frames} commit ${message.commitEnd}${
+        othersText(message)
+      } round ${message.round}${message.proofEnd == null ? '' : ` proof ${message.proofEnd}`}${
+        message.certificate == null ? '' : ' certificate'
+      }`
     }
     case 'appendAnswer':
       return `appendAnswer e${message.epoch} ${message.adopted ? '' : 'not '}adopted${
         doubtText(message.doubt)
       } durable ${message.durableEnd} round ${message.round}${
         message.conflict == null ? '' : ` conflict ${message.conflict}`
-      }${signedText(message)}`
+      }${signedText(message)}${message.hasReaders === true ? ' readers' : ''}`
     case 'sealed':
       return `sealed e${message.epoch} end ${message.certificate.end}${message.behind === true ? ' behind' : ''}`
     case 'stepDown':

@@ -11,6 +11,7 @@ export const BROKEN: Readonly<Record<BrokenName, CoreProfileName>> = {
   'count-unadopted': 'torn',
   'vote-by-end-only': 'tails',
   'ack-before-sync': 'restless',
+  'commit-before-sync': 'restless',
   'stale-sync': 'torn',
   'append-after-seal': 'handing over',
   'open-without-certificate': 'handing over',

@@ -144,7 +144,9 @@ export class SimShard implements Watched {
     const events = this.#mailbox
     this.#mailbox = []
     const absorbed = this.#absorbed(events)
-    const readies = [...events, { type: 'flush' } as const].map(event => this.#step(event))
+    // Readers come and go. A batch that is compared with `absorb` changes nothing else.
+    const hasReaders = absorbed == null ? (this.life + this.core.log.rows) % 8 < 5 : undefined
+    const readies = [...events, { type: 'flush', hasReaders } as const].map(event => this.#step(event))
     must(
       absorbed == null || (readies.flatMap(readyLines).length === 0 && isDeepStrictEqual(absorbed, this.core)),
       () => `${this.name} absorbs ${eventText(events[0]!)}, whose step has another result`

@@ -9,6 +9,7 @@ export interface CountedMessage {
   readonly from: string
   readonly to: string
   readonly protocol: string
+  readonly bytes: Uint8Array
 }
 
 /** Returns the messages that are sent during some work, without the heartbeats, which flow whatever happens. */
@@ -22,7 +23,7 @@ export async function messagesDuring (work: () => Promise<unknown>): Promise<Cou
     decoders.set(this, decoder)
     decoder.feed(Buffer.from(data.subarray()), message => {
       if (!protocol.startsWith('/catenary/replicate/') || decodeReplicate(message).type !== 'heartbeat') {
-        messages.push({ from: host.peerId, to: peer!.host.peerId, protocol })
+        messages.push({ from: host.peerId, to: peer!.host.peerId, protocol, bytes: message })
       }
     })
     return send.value!.call(this, data)

@@ -127,6 +127,16 @@ describe('erasing a record', () => {
       }
     },
     'the tail cache': { read: async () => await textOf('orders') },
+    'the newest frames': {
+      // Shards keep them while they have readers, and until they have been idle for two seconds.
+      copy: async () => {
+        const chat = await client.createStream('chat', { content: 'records', ...SMALL })
+        await textOf('chat')
+        await chat.append({ key: 'ada', value: MARKER }, { ack: 'all' })
+      },
+      read: async () => await textOf('chat')
+    },
+    'maps of files': { read: async () => await catenary('read orders --limit 1 --json') },
     "the Kafka gateway's cache": { read: readWithKafka },
     'repair and quarantine': {
       copy: async () => {
@@ -291,15 +301,21 @@ describe('erasing a record', () => {
       expect(await read(), `${name}, before`).to.contain(MARKER)
     }
 
+    await textOf('chat')
+    const chat = await client.openStream('chat')
+    await chat.append({ key: 'ada', value: MARKER }, { ack: 'all' })
+    await chat.eraseKey('ada', { delayMs: 0 })
     await catenary('stream erase orders --record-key ada --derived --now --no-tombstone')
     await catenary('stream erase parcels --record-key ada --now --no-tombstone')
     await catenary('stream erase users --record-key ada --now')
     await catenary('stream erase hooks --record-key ada --now')
     await catenary('stream erase letters --record-key ada --now')
     await Promise.all(
-      ['orders', 'parcels', 'users', 'hooks', 'letters', 'invoices', 'orders.dead', 'old/orders'].map(async name => {
-        await catenary(`stream erasures ${name} --wait`)
-      })
+      ['orders', 'chat', 'parcels', 'users', 'hooks', 'letters', 'invoices', 'orders.dead', 'old/orders'].map(
+        async name => {
+          await catenary(`stream erasures ${name} --wait`)
+        }
+      )
     )
     // a backup and a search of files would fill the buffers again, because they run in the nodes' process here
     const { 'reused buffers': buffers, ...others } = COPIERS

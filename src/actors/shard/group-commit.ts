@@ -36,6 +36,8 @@ export interface GroupCommitOptions {
   readonly meter?: Meter
   /** called when everything up to and including `writeId` is durable: now `after` may be sent */
   readonly onDurable: (made: Made, writeId: number, after: readonly Outbound[]) => void
+  /** returns true while the owner collects frames, and will call `start` itself @default never */
+  readonly isHeld?: () => boolean
   /** called when the disk fails: nothing can be acknowledged any longer */
   readonly onError: (err: Error) => void
 }
@@ -231,7 +233,9 @@ export class GroupCommit {
       this.#syncSoon()
     }
     this.#options.onDurable(made, writeId, after)
-    this.start()
+    if (this.#options.isHeld?.() !== true) {
+      this.start()
+    }
   }
 
   async #fail (err: Error): Promise<void> {

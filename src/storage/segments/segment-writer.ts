@@ -22,6 +22,9 @@ import type { LogEnd } from './segment-walk.js'
 import type { SyncWatch } from './sync-watch.js'
 import type { ByteRange, SegmentTail } from './tail-cache.js'
 
+/** how many bytes of the newest written frames can stay in memory, for readers at the tail */
+export const NEWEST_BYTES = 8 * 1024
+
 type Waiting = PromiseWithResolvers<void>
 
 /** Frames that are written together, and the callers that wait for that, or for the datasync after it. */
@@ -66,6 +69,9 @@ export class SegmentWriter {
   #inFlight: Frame[] = []
   /** how many of `#inFlight` are written */
   #writtenFrames = 0
+  /** how many of the written frames only stay for readers */
+  #keptFrames = 0
+  #keptBytesMax = 0
   /** where the staged frames will begin: after what is written or being written */
   #takenEnd: number
   /** height after everything staged */
@@ -118,17 +124,30 @@ export class SegmentWriter {
     return this.#durableEnd
   }
 
-  /** height below which everything can be read from the file */
+  /** height below which everything is read from the file */
   get writtenEnd (): Height {
     return (this.#inFlight[0] ?? this.#staged[0])?.height ?? this.#end
   }
 
-  /** number of frames at the log's end that can't be read from the file yet */
-  get unwritten (): number {
+  /** number of frames at the log's end that are read from memory */
+  get inMemory (): number {
     return this.#inFlight.length + this.#staged.length
   }
 
-  /** Returns one of the unwritten frames, counted from 0. */
+  /** how many of these frames can't be read from the file yet */
+  get unwritten (): number {
+    return this.inMemory - this.#keptFrames
+  }
+
+  /** Sets whether the newest small frames stay in memory after they are written. */
+  keepNewest (isWanted: boolean): void {
+    this.#keptBytesMax = isWanted ? NEWEST_BYTES : 0
+    if (!isWanted && this.#keptFrames > 0) {
+      this.#release(this.#keptFrames)
+    }
+  }
+
+  /** Returns one of the frames in memory, counted from 0. */
   frame (index: number): Frame {
     return (index < this.#inFlight.length
       ? this.#inFlight[index]
@@ -148,6 +167,7 @@ export class SegmentWriter {
       const kept = Math.max(0, this.#inFlight.length - (frames - unstaged))
       this.#inFlight = this.#inFlight.slice(0, kept)
       this.#writtenFrames = Math.min(this.#writtenFrames, kept)
+      this.#keptFrames = Math.min(this.#keptFrames, kept)
       this.#zeroFrom = Math.min(this.#zeroFrom, offset)
       this.#zeroTo = Math.max(this.#zeroTo, this.#takenEnd)
       this.#cutHeight = Math.min(this.#cutHeight, height)
@@ -465,10 +485,17 @@ export class SegmentWriter {
     this.#options.syncs.synced()
   }
 
-  /** Releases written frames: from now on they are read from the file. */
-  #release (): void {
-    this.#inFlight = this.#inFlight.slice(this.#writtenFrames)
-    this.#writtenFrames = 0
+  /** Releases the first written frames, except those that stay for readers. From now on they are read from the file. */
+  #release (frames = this.#writtenFrames): void {
+    let released = frames
+    let roomBytes = this.#keptBytesMax
+    while (released > 0 && this.#inFlight[released - 1]!.length <= roomBytes) {
+      released--
+      roomBytes -= this.#inFlight[released]!.length
+    }
+    this.#inFlight = this.#inFlight.slice(released)
+    this.#writtenFrames -= released
+    this.#keptFrames = frames - released
   }
 
   #check (): void {

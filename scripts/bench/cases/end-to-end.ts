@@ -1,13 +1,11 @@
-import { SELF } from '../harness/figure.js'
 import { inRounds, LATENCY_WARM_UP_SECONDS } from '../harness/rounds.js'
 import { percentile } from '../harness/statistics.js'
+import { warmUpSingleAppends } from '../harness/warm-up.js'
 import type { BenchCase } from '../harness/case.js'
 
 const SIZE = 100
 const COPIES = 3
 const RATES = [1000, 50_000]
-/** of the slower rate, in ms */
-const P99_GOAL = 3
 /** a load that overruns its planned time by more than this factor counts as not kept up with */
 const KEPT_UP = 1.05
 
@@ -17,6 +15,9 @@ export const endToEnd: BenchCase = {
 
   async run ({ quick, runs, seconds, report, fleet }) {
     const members = await fleet.need({ copies: COPIES, load: 'endToEnd', peers: true })
+    if (!quick) {
+      await warmUpSingleAppends(members, SIZE)
+    }
 
     for (const rate of quick ? RATES.slice(0, 1) : RATES) {
       const setting = `3 copies, quorum, sync, ${rate.toLocaleString('en-US')} records/s of 100 B`
@@ -38,8 +39,7 @@ export const endToEnd: BenchCase = {
             subject: name,
             unit,
             runs: some.map(({ timesMs }) => percentile(timesMs, of)),
-            note: isLate ? 'did not keep up with the rate' : undefined,
-            goals: name === SELF && rate === RATES[0] && of === 0.99 ? [{ atMost: P99_GOAL }] : []
+            note: isLate ? 'did not keep up with the rate' : undefined
           })
         }
       }

@@ -1,6 +1,7 @@
 import { SELF } from '../harness/figure.js'
 import { inRounds, LATENCY_WARM_UP_SECONDS } from '../harness/rounds.js'
 import { percentile } from '../harness/statistics.js'
+import { warmUpSingleAppends } from '../harness/warm-up.js'
 import { syncTimes } from '../limits/disk.js'
 import { measureRoundTrips } from '../limits/stream.js'
 import type { BenchCase } from '../harness/case.js'
@@ -18,6 +19,9 @@ export const latency: BenchCase = {
 
   async run ({ quick, runs, seconds, report, fleet }) {
     const members = await fleet.need({ copies: COPIES, load: 'oneInFlight', peers: true })
+    if (!quick) {
+      await warmUpSingleAppends(members, SIZE)
+    }
     const subjects = await Promise.all(members.map(async member => member.makeTopic({ copies: COPIES })))
     const results = await inRounds(subjects, {
       runs,

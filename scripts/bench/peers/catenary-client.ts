@@ -32,11 +32,10 @@ export const open: OpenConnection<CatenaryTarget & CatenaryMode> = async (
       }
     },
 
-    async producer (topic, { ack, prompt = false, onAck }) {
+    async producer (topic, { ack, onAck }) {
       const stream = await client.openStream(topic)
       const writer = stream.writer({
         ack,
-        ...prompt ? { lingerMs: 0 } : {},
         ...onAck == null ? {} : {
           onAck: ({ count, segment }) => {
             onAck(count, segment)

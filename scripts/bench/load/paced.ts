@@ -5,7 +5,7 @@ import type { Ack, Connection } from './connection.js'
 
 /** how late a timer may be before the time a record was due counts, rather than when it was made */
 const TIMER_MS = 5
-const STAMP_BYTES = 8
+export const STAMP_BYTES = 8
 
 export interface PacedLoad {
   readonly topic: string
@@ -33,7 +33,7 @@ export async function appendPaced (
     for (; written < due; written++) {
       // the first one is due after one interval
       const dueMs = startedMs + (written + 1) * 1000 / rate
-      record.writeDoubleLE(nowMs - dueMs > TIMER_MS ? dueMs : nowMs)
+      record.writeDoubleLE(stampMsOf(dueMs, nowMs))
       if (!producer.write(record)) {
         await producer.drained()
       }
@@ -43,6 +43,11 @@ export async function appendPaced (
   await producer.close()
 
   return total
+}
+
+/** Returns the time from which a record's latency counts. */
+export function stampMsOf (dueMs: number, nowMs: number): number {
+  return nowMs - dueMs > TIMER_MS ? dueMs : nowMs
 }
 
 /** How long ago a record was made, in ms. */

@@ -1,3 +1,4 @@
+import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { freePorts } from '../../../src/node/start/free-ports.js'
 import { NatsDrive } from './nats-drive.js'
@@ -31,62 +32,81 @@ export const nats: Subject = {
   },
 
   async start (copies, folder): Promise<RunningSubject> {
-    const all = await freePorts(2 * copies)
-    const ports = all.slice(0, copies)
-    const routes = all.slice(copies)
-    const servers: ServerProcess[] = []
-    const stop = async (): Promise<void> => {
-      await Promise.all(servers.map(async server => server.stop('SIGKILL')))
-    }
+    return await startNats(copies, folder, { command: COMMAND })
+  }
+}
 
-    try {
-      for (const [index, port] of ports.entries()) {
-        const name = `nats-${index + 1}`
-        const args = [
-          '--name',
-          name,
-          '--addr',
-          '127.0.0.1',
-          '--port',
-          String(port),
-          '--jetstream',
-          '--store_dir',
-          join(folder, name)
+export interface NatsSettings {
+  readonly command: string
+  /** true if each write is synced, which needs version 2.10 or later @default false */
+  readonly syncs?: boolean
+}
+
+export async function startNats (
+  copies: number,
+  folder: string,
+  { command, syncs = false }: NatsSettings
+): Promise<RunningSubject> {
+  const all = await freePorts(2 * copies)
+  const ports = all.slice(0, copies)
+  const routes = all.slice(copies)
+  const servers: ServerProcess[] = []
+  const stop = async (): Promise<void> => {
+    await Promise.all(servers.map(async server => server.stop('SIGKILL')))
+  }
+
+  try {
+    for (const [index, port] of ports.entries()) {
+      const name = `nats-${index + 1}`
+      const args = [
+        '--name',
+        name,
+        '--addr',
+        '127.0.0.1',
+        '--port',
+        String(port),
+        '--jetstream',
+        '--store_dir',
+        join(folder, name)
+      ]
+      if (syncs) {
+        const configFile = join(folder, `${name}.conf`)
+        await writeFile(configFile, 'jetstream { sync_interval: always }\n')
+        args.push('--config', configFile)
+      }
+      const clustered = copies === 1
+        ? []
+        : [
+          '--cluster_name',
+          'bench',
+          '--cluster',
+          `nats://127.0.0.1:${routes[index]}`,
+          '--routes',
+          routes.map(route => `nats://127.0.0.1:${route}`).join()
         ]
-        const clustered = copies === 1
-          ? []
-          : [
-            '--cluster_name',
-            'bench',
-            '--cluster',
-            `nats://127.0.0.1:${routes[index]}`,
-            '--routes',
-            routes.map(route => `nats://127.0.0.1:${route}`).join()
-          ]
-        servers.push(
-          await ServerProcess.start({
-            command: COMMAND,
-            args: [...args, ...clustered],
-            logFile: join(folder, `${name}.log`)
-          })
-        )
-      }
-      for (const [index, port] of ports.entries()) {
-        await servers[index]!.untilListening(port)
-      }
-      await servers[0]!.until('JetStream took a stream', async () => takesStreams(ports[0]!, copies))
-    } catch (err) {
-      await stop()
-      throw err
+      servers.push(
+        await ServerProcess.start({
+          command,
+          args: [...args, ...clustered],
+          logFile: join(folder, `${name}.log`)
+        })
+      )
     }
+    for (const [index, port] of ports.entries()) {
+      await servers[index]!.untilListening(port)
+    }
+    await servers[0]!.until('JetStream took a stream', async () => takesStreams(ports[0]!, copies))
+  } catch (err) {
+    await stop()
+    throw err
+  }
 
-    const target: NatsTarget = { ports: Object.fromEntries(ports.map((port, index) => [`nats-${index + 1}`, port])) }
-    return {
-      processes: servers.map(({ pid }, index) => ({ name: `server ${index + 1}`, pid })),
-      target,
-      leaderKills: { servers, drive: async topic => NatsDrive.start(target, topic) },
-      stop
-    }
+  const target: NatsTarget = { ports: Object.fromEntries(ports.map((port, index) => [`nats-${index + 1}`, port])) }
+  return {
+    processes: servers.map(({ pid }, index) => ({ name: `server ${index + 1}`, pid })),
+    target,
+    leaderKills: { servers, drive: async topic => NatsDrive.start(target, topic) },
+    stop
   }
 }
 

@@ -1,7 +1,7 @@
 import { MalformedRecordError } from '../base/errors.js'
 import { BlockCursor } from './frame.js'
 import { partitionOfRecord } from './partitioner.js'
-import { idOfRecord, keyRangeOfRecord } from './records.js'
+import { idOfRecord, isPlainRecord, keyRangeOfRecord } from './records.js'
 import type { Frame } from './frame.js'
 import type { Settings } from './settings.js'
 
@@ -28,7 +28,7 @@ export function checkRecordFrame (frame: Frame, { isCompacted, placement }: Reco
   let hasIds = false
   for (const cursor = new BlockCursor(frame); cursor.next();) {
     try {
-      const id = idOfRecord(cursor.data)
+      const id = isPlainRecord(frame.bytes, cursor.dataOffset, cursor.dataBytes) ? undefined : idOfRecord(cursor.data)
       hasIds ||= id != null
     } catch (err) {
       throw err instanceof MalformedRecordError

@@ -8,7 +8,7 @@ import { InvalidArgumentError, MalformedRecordError } from '../base/errors.js'
 import { bytesEqual, concat, fromBase64Url, fromText, toBase64, toBase64Url, toText } from './bytes.js'
 import { isSignedBy } from './ed25519.js'
 import { BlockCursor } from './frame.js'
-import { decodeRecord, encodeRecord, hasHeader } from './records.js'
+import { decodeRecord, encodeRecord, hasHeader, isPlainRecord } from './records.js'
 import { sha256 } from './sha256.js'
 import { isPeerId } from './ids.js'
 import type { Clock } from '../base/clock.js'
@@ -129,6 +129,9 @@ export function signingTimesOf (frame: Frame, partition: StreamId): SigningTimes
   let times: SigningTimes | undefined
   for (const cursor = new BlockCursor(frame); cursor.next();) {
     // A master calls this for every frame, so unsigned records aren't decoded.
+    if (isPlainRecord(frame.bytes, cursor.dataOffset, cursor.dataBytes)) {
+      continue
+    }
     const mayBeSigned = cursor.dataBytes > HEADER_VALUE_BYTES && hasHeader(cursor.data, SIGNATURE_HEADER)
     const signedAtMs = mayBeSigned ? signatureOfRecord(cursor.data)?.signedAtMs : undefined
     if (signedAtMs == null) {

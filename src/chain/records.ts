@@ -13,6 +13,7 @@ const HAS_TIME = 2
 const TIME_BYTES = 6
 const TIME_END = 2 ** (8 * TIME_BYTES)
 const VARINT_BYTES_MAX = 5
+const ONE_BYTE_VARINT_MAX = 0x7f
 const ASCII_MAX = 0x7f
 /** position of a field that a record doesn't have */
 const ABSENT = -1
@@ -123,6 +124,25 @@ export function idOfRecord (bytes: Uint8Array): Uint8Array | undefined {
   cursor.skipValue()
 
   return id
+}
+
+/**
+ * Returns true if these bytes are a valid record with a value, at most a short key, and no headers. Most records are, and
+ * a master then needs neither a view nor a cursor to check them.
+ *
+ * @internal
+ */
+export function isPlainRecord (bytes: Uint8Array, from: number, length: number): boolean {
+  const attributes = bytes[from]
+  if (attributes !== 0 && attributes !== HAS_TIME) {
+    return false
+  }
+  const keyAt = from + 1 + (attributes === HAS_TIME ? TIME_BYTES : 0)
+  // This is the key's length plus one, or 0 without a key.
+  const keyField = bytes[keyAt] ?? 0
+  const headersAt = keyAt + Math.max(1, keyField)
+
+  return keyField <= ONE_BYTE_VARINT_MAX && headersAt < from + length && bytes[headersAt] === 0
 }
 
 /**

@@ -17,7 +17,7 @@ const MATCHES = 30
 const TYPES = 10
 const FEW_SEGMENTS = 16
 const SMALL_SEGMENT_BYTES = 64 * 1024
-/** the number of reads in a run. Each is for another key or customer, so that caches help little */
+/** the number of reads in a run, each for a random key */
 const READS = 200
 
 interface Bench extends BenchContext {
@@ -126,6 +126,11 @@ async function compareWithScan (bench: Bench): Promise<void> {
   const readType = async (): Promise<void> =>
     await read(stream, { where: { headers: { type: 'type-0' } } }, count / TYPES)
 
+  // This builds the indexes, and reads no frame.
+  await read(stream, { where: { headers: { customer: 'none' } } }, 0)
+  await untilIdle(bench.processes)
+  const setting = `the first read of ${MATCHES} records by a header, which verifies their whole frames`
+  bench.report.add(...relativeTo({ case: 'selectors', unit: 'CPU s' }, [setting, [await cpuSeconds(1, readCustomer)]]))
   await compare(
     bench,
     'CPU s',

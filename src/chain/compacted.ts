@@ -34,7 +34,13 @@ export function survivorBytesOf (dataBytes: number): number {
  * @param segment - the id of the block's segment, 32 bytes
  * @param memory - large enough for the result, which then aliases it @default newly allocated
  */
-export function encodeSurvivor (segment: Uint8Array, cursor: BlockCursor, memory?: Uint8Array): Uint8Array {
+export function encodeSurvivor (
+  segment: Uint8Array,
+  cursor: Pick<BlockCursor, 'sequence' | 'dataBytes' | 'index' | 'salt' | 'data'> & {
+    readonly frame: Pick<Frame, 'hashBefore' | 'producer' | 'timestamp'>
+  },
+  memory?: Uint8Array
+): Uint8Array {
   const { frame, sequence, dataBytes, index, salt, data } = cursor
   const length = survivorBytesOf(dataBytes)
   const bytes = memory?.subarray(0, length) ?? allocate(length)

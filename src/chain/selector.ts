@@ -23,7 +23,7 @@ export function headerTerm (name: string, value: Uint8Array): Term {
 export class RecordTerms {
   readonly #record: Uint8Array
   /** the digests by the name of their header. The key's digest has no name */
-  readonly #digests = new Map<string | undefined, readonly string[]>()
+  readonly #digests = new Map<string | undefined, ReadonlySet<string>>()
 
   constructor (record: Uint8Array) {
     this.#record = record
@@ -31,14 +31,14 @@ export class RecordTerms {
 
   /** @throws {MalformedRecordError} */
   has ({ header, digest }: Term): boolean {
-    return this.digestsOf(header).includes(digest)
+    return this.digestsOf(header).has(digest)
   }
 
   /** Returns the digests of the headers with a name, or without a name that of the key. @throws as `has` does */
-  digestsOf (header: string | undefined): readonly string[] {
+  digestsOf (header: string | undefined): ReadonlySet<string> {
     let digests = this.#digests.get(header)
     if (digests == null) {
-      digests = this.#partsOf(header).map(sha256Hex).filter((digest, at, all) => all.indexOf(digest) === at)
+      digests = new Set(this.#partsOf(header).map(sha256Hex))
       this.#digests.set(header, digests)
     }
 

@@ -8,6 +8,7 @@ import { backup, restore } from '../../src/features/backup/index.js'
 import { failedConditionsIn } from '../../src/protocols/append/failed-conditions.js'
 import { FIND } from '../../src/protocols/find/calls.js'
 import { signerOf } from '../../src/transport/keys.js'
+import { collect } from '../client/support.js'
 import { eventually, failureOf, refusalOf } from '../cluster/eventually.js'
 import { mountStore } from '../cluster/memory-directory.js'
 import { runCommand } from '../cluster/run-command.js'
@@ -110,8 +111,8 @@ describe('selectors on nodes', () => {
   describe('in a cluster of three', () => {
     useCluster(3, { kafka: gatewayWithSockets })
 
-    it('finds records in sealed and open segments, also those with too many headers for the index', async () => {
-      const stream = await create()
+    it('finds records in packed and open segments, also those with too many headers for the index', async () => {
+      const stream = await create({ compression: 'zstd' })
       const many = [...'bcdefghij']
       const heights = [await add(stream, 'x', 'a', 'b'), await add(stream, 'y', ...many)]
       await roll(stream)
@@ -141,12 +142,30 @@ describe('selectors on nodes', () => {
       expect((await stream.info()).settings.indexedHeaders).to.equal(undefined)
     })
 
+    it('returns the same record when it reads a single block of a known frame, and none once that is erased', async () => {
+      const stream = await create()
+      const records = Array.from({ length: 100 }, (_, index) => ({ headers: { tag: `${index}` }, value: '.' }))
+      const { tokens } = await stream.append(records)
+      const tokensOf = async (tag: string): Promise<string[]> =>
+        (await collect(stream.stream({ where: { headers: { tag } } }))).map(({ token }) => token)
+      for (const index of [7, 7, 0, 99]) {
+        expect(await tokensOf(`${index}`)).to.deep.equal([tokens[index]])
+      }
+
+      await stream.erase([tokens[7]!], { delayMs: 0 })
+      expect([await tokensOf('7'), await tokensOf('8')]).to.deep.equal([[], [tokens[8]]])
+    })
+
     it('asks other nodes for the segments that a node lacks', async () => {
       const stream = await create({ indexedHeaders: [], content: 'records', replication: 1 })
       const heights = [await add(stream, 'x', 'a'), await add(stream, 'y', 'b')]
+      // The new shards need a while to copy these segments.
+      for (let left = 6; left > 0; left--) {
+        await roll(stream)
+      }
       await stream.alter({ indexedHeaders: ['tag'], replication: 3 })
       const { height: to } = await stream.append({ value: '.' }, { ack: 'all' })
-      const lacking = [0, 1, 2].find(node => cluster.pathsOf(node, stream.id, '.data').length === 1)!
+      const lacking = [0, 1, 2].find(node => cluster.pathsOf(node, stream.id, '.index').length < 4)!
       const request = { ...SEARCH, stream: stream.id, selector: [[tag('a')], [key('y')]], to }
       const { records } = await client.context.connector.dialer(FIND).find(
         cluster.file.nodes[lacking]!,

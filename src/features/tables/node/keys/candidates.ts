@@ -74,6 +74,7 @@ export function* candidatesOf (
       }
     }
     if (isCandidate) {
+      jumps = 0
       yield ordinal
     }
     if (jumps >= JUMPS_PER_YIELD) {
@@ -99,8 +100,13 @@ export function seekInBuckets (bucketOf: KeyBuckets): SeekOrdinal {
   return (hash, start, step) => {
     const pairs = bucketOf(hash)
     const first = nearestIndex(pairs.length / 2, index => pairs[2 * index + 1]!, start, step)
-    for (let at = 2 * first; at >= 0 && at < pairs.length; at += 2 * step) {
-      if (pairs[at] === hash) {
+    for (let at = 2 * first; at >= 0; at += step) {
+      at = step === 1 ? pairs.indexOf(hash, at) : pairs.lastIndexOf(hash, at)
+      if (at === -1) {
+        break
+      }
+      // An odd place has an ordinal, which may equal the hash.
+      if (at % 2 === 0) {
         return pairs[at + 1]
       }
     }

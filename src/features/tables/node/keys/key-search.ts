@@ -2,7 +2,6 @@
  * Searches a stream's segments for the records that match a selector. Segments on this node are searched by their
  * summaries and indexes. For other segments, it asks the nodes that hold them.
  */
-import { LRUCache } from 'lru-cache'
 import { nextTurn } from '../../../../base/clock.js'
 import { withTimeout } from '../../../../base/deadline.js'
 import {
@@ -13,36 +12,27 @@ import {
   UnknownSegmentError
 } from '../../../../base/errors.js'
 import { lruCache } from '../../../../base/lru-cache.js'
-import {
-  BlockCursor,
-  bytesEqual,
-  encodeSurvivor,
-  idToHash,
-  parseFrame,
-  Survivor,
-  survivorProducerOf,
-  toHex,
-  verifyFrameWithHashes,
-  wholeNameOf
-} from '../../../../chain/index.js'
+import { bytesEqual, idToHash, Survivor, survivorProducerOf, toHex, wholeNameOf } from '../../../../chain/index.js'
 import { FOUND_MAX } from '../../../../chain/pb/options.pb.js'
 import { GenerationReader } from '../../../../client/read/generation-reader.js'
 import { fingerprintOf, whyNotIndexed } from '../../../../protocols/find/service.js'
-import { RecordTerms, SelectorLookup } from '../../../../chain/selector.js'
+import { SelectorLookup } from '../../../../chain/selector.js'
 import { SUMMARY_SEGMENTS } from '../../../../storage/segments/key-summaries.js'
 import { candidatesOf, hashSelector, seekInBuckets, STILL_SEARCHING } from './candidates.js'
-import { indexedNamesOf, indexedRecordAt } from './index-pairs.js'
+import { FrameRecords } from './frame-records.js'
+import { indexedNamesOf } from './index-pairs.js'
 import { fieldsOfSelector } from './request-selectors.js'
 import { listedOf } from '../../../../actors/sealed/segment-list.js'
 import { FIND } from '../../../../protocols/find/calls.js'
 import { TransferAwareClock } from '../../../../base/slow-transfers.js'
+import type { Readable } from '../../../../actors/sealed/readable.js'
 import type { Scrubber } from '../../../../actors/sealed/scrubber.js'
 import type { SealedSegments } from '../../../../actors/sealed/sealed-segments.js'
 import type { ListedSegment, SegmentList } from '../../../../actors/sealed/segment-list.js'
 import type { ShardManager } from '../../../../actors/lifecycle/shard-manager.js'
 import type { Clock } from '../../../../base/clock.js'
 import type { Members } from '../../../../base/members.js'
-import type { Descriptor, Frame, Height, SegmentId, Settings, StreamId } from '../../../../chain/index.js'
+import type { Descriptor, Frame, Height, Settings, StreamId } from '../../../../chain/index.js'
 import type { CoreClient } from '../../../../client/core-client.js'
 import type { FindAnswer, FoundRecord } from '../../../../protocols/find/service.js'
 import type { Selector } from '../../../../chain/selector.js'
@@ -60,9 +50,6 @@ const WAIT_MS = 2_000
 const FORWARD_TIMEOUT_MS = 3_000
 /** a search lets other work run after this time, in ms */
 const SLICE_MS = 5
-/** memory for the block hashes of verified frames, and the estimated memory of an entry besides its hashes */
-const HASHED_BYTES = 16 * 1024 * 1024
-const HASHED_ENTRY_BYTES = 512
 /** how many segments are cached that this node had to look up in their stream's seals, because it didn't know them */
 const UNLISTED_MAX = 65_536
 /**
@@ -137,9 +124,14 @@ class Results {
     }
   }
 
-  /** Lets other work run if the search has run for `SLICE_MS` without a break. */
+  /** true if the search has run for `SLICE_MS` without a break */
+  get shouldYield (): boolean {
+    return this.#clock.nowMs() - this.#sliceMs >= SLICE_MS
+  }
+
+  /** Lets other work run if it is time for that. */
   async yield (): Promise<void> {
-    if (this.#clock.nowMs() - this.#sliceMs >= SLICE_MS) {
+    if (this.shouldYield) {
       await nextTurn(this.#clock)
       this.#sliceMs = this.#clock.nowMs()
     }
@@ -173,11 +165,7 @@ export class KeySearch {
   readonly #options: KeySearchOptions
   /** what is known of each generation (the survivors of one compaction), by the hash of its manifest */
   readonly #generations = lruCache<string, Promise<Generation>>(GENERATIONS_MAX)
-  /** the block hashes of recently verified frames, by segment and height */
-  readonly #hashed = new LRUCache<string, Pick<Frame, 'prefixes' | 'hashes'>>({
-    maxSize: HASHED_BYTES,
-    sizeCalculation: ({ prefixes, hashes }) => prefixes!.byteLength + hashes!.length + HASHED_ENTRY_BYTES
-  })
+  readonly #frames = new FrameRecords()
   /** the segments that this node had to look up in their stream's seals, by stream, recovery and number */
   readonly #unlisted = lruCache<string, ListedSegment>(UNLISTED_MAX)
 
@@ -426,28 +414,59 @@ export class KeySearch {
     const ordinals = candidatesOf(forIndexes, await this.#indexOf(listed, query, results), range)
 
     try {
-      for (let ordinal = ordinals.next().value; ordinal != null && results.left > 0;) {
-        if (ordinal === STILL_SEARCHING) {
-          ordinal = ordinals.next().value
-        } else {
-          const { frame, settings } = await this.#frameWith(segment, baseHeight + ordinal)
-          const isInFrame = (height: Height): boolean => height >= frame.height && height < frame.end
-          const wanted = new Set<Height>()
-          while (ordinal != null && isInFrame(baseHeight + ordinal) && wanted.size < results.left) {
-            wanted.add(baseHeight + ordinal)
-            ordinal = ordinals.next().value
-          }
-          this.#verify(segment, frame)
-          const found = recordsIn(frame, wanted, query.forRecords, { segment, settings })
-          results.add(newestFirst ? found.reverse() : found)
-        }
-        await results.yield()
-      }
+      await this.#readCandidates(listed, ordinals, query, results)
     } catch (err) {
       if (err instanceof CorruptSegmentError) {
         this.#options.scrubber.reportDamage(segment)
       }
       throw err
+    }
+  }
+
+  /** Adds those candidates of a segment to the results that match. */
+  async #readCandidates (
+    { segment, baseHeight }: ListedSegment,
+    ordinals: Iterator<number, void>,
+    { forRecords: selector, newestFirst }: PreparedQuery,
+    results: Results
+  ): Promise<void> {
+    /** It is only valid until the next `await`. */
+    let readable: Readable | undefined
+    let segmentHash: Uint8Array | undefined
+    let ordinal = ordinals.next().value
+    while (ordinal != null && results.left > 0) {
+      if (results.shouldYield) {
+        readable = undefined
+        await results.yield()
+      }
+      if (ordinal === STILL_SEARCHING) {
+        ordinal = ordinals.next().value
+        continue
+      }
+      readable ??= await this.#options.shards.readable(segment)
+      const frame = loadedFrameAt(readable, baseHeight + ordinal)
+      if (frame instanceof Promise) {
+        readable = undefined
+        await frame
+        continue
+      }
+
+      const isInFrame = (height: Height): boolean => height >= frame.height && height < frame.end
+      const heights: Height[] = []
+      while (ordinal != null && isInFrame(baseHeight + ordinal) && heights.length < results.left) {
+        heights.push(baseHeight + ordinal)
+        ordinal = ordinals.next().value
+      }
+      segmentHash ??= idToHash(segment)
+      const ascending = newestFirst ? heights.reverse() : heights
+      const found = this.#frames.read({
+        readable,
+        segmentHash,
+        frameHeight: frame.height,
+        heights: ascending,
+        selector
+      })
+      results.add(newestFirst ? found.reverse() : found)
     }
   }
 
@@ -467,39 +486,6 @@ export class KeySearch {
     }
 
     return seekInBuckets(await keyIndexer.search(listed, forIndexes, names, untilMs))
-  }
-
-  /** Returns the frame that contains a height, without data whose erasure is due. */
-  async #frameWith (segment: SegmentId, height: Height): Promise<{ frame: Frame, settings: Settings }> {
-    for (;;) {
-      const { store, read, commitEnd } = await this.#options.shards.readable(segment)
-      if (height >= commitEnd) {
-        throw new BusyError(`Segment ${segment} is being opened again`)
-      }
-      const loading = store.load(height, commitEnd, 1)
-      if (loading == null) {
-        const frame = parseFrame(read(height, commitEnd, 1)[0]!)
-        if (height < frame.height || height >= frame.end) {
-          throw new CorruptSegmentError(`segment ${segment}`, `its index leads to no frame for height ${height}`, 0)
-        }
-        return { frame, settings: store.header.descriptor.settings }
-      }
-      await loading
-    }
-  }
-
-  /** Verifies a frame, unless that was done recently, and gives it the hashes of its blocks. */
-  #verify (segment: SegmentId, frame: Frame): void {
-    const name = `${segment} ${frame.height}`
-    const hashed = this.#hashed.get(name)
-    if (hashed != null) {
-      Object.assign(frame, hashed)
-    } else if (verifyFrameWithHashes(frame)) {
-      // These are copies, because a small array may be part of a larger buffer, which it would keep in memory.
-      this.#hashed.set(name, { prefixes: new Uint32Array(frame.prefixes!), hashes: new Uint8Array(frame.hashes!) })
-    } else {
-      throw new CorruptSegmentError(`segment ${segment}`, `the frame at height ${frame.height} is damaged`, 0)
-    }
   }
 
   /**
@@ -617,24 +603,20 @@ function checkOnlyKeys (selector: Selector, settings: Settings): void {
   }
 }
 
-/** Returns those records of a verified frame that are at the wanted heights, and match a selector. */
-function recordsIn (
-  frame: Frame,
-  wanted: ReadonlySet<Height>,
-  selector: SelectorLookup,
-  { segment, settings }: { readonly segment: SegmentId, readonly settings: Settings }
-): FoundRecord[] {
-  const found: FoundRecord[] = []
-  const id = idToHash(segment)
-  for (let left = wanted.size, cursor = new BlockCursor(frame); left > 0 && cursor.next();) {
-    if (wanted.has(cursor.height)) {
-      left--
-      const record = indexedRecordAt(cursor, settings)
-      if (record != null && selector.matchedBy(new RecordTerms(record)).length > 0) {
-        found.push({ height: cursor.height, survivor: encodeSurvivor(id, cursor) })
-      }
-    }
+/** Returns the place of the frame that contains a height, or a promise if the frame has to be loaded first. */
+function loadedFrameAt ({ store, commitEnd }: Readable, height: Height): Pick<Frame, 'height' | 'end'> | Promise<void> {
+  const { segment } = store.header
+  if (height >= commitEnd) {
+    throw new BusyError(`Segment ${segment} is being opened again`)
+  }
+  const loading = store.load(height, commitEnd, 1)
+  if (loading != null) {
+    return loading
+  }
+  const frame = store.frameAt(height)
+  if (frame == null || height < frame.height || height >= frame.end) {
+    throw new CorruptSegmentError(`segment ${segment}`, `its index leads to no frame for height ${height}`, 0)
   }
 
-  return found
+  return frame
 }

@@ -28,7 +28,8 @@ export function checkRecordFrame (frame: Frame, { isCompacted, placement }: Reco
   let hasIds = false
   for (const cursor = new BlockCursor(frame); cursor.next();) {
     try {
-      const id = isPlainRecord(frame.bytes, cursor.dataOffset, cursor.dataBytes) ? undefined : idOfRecord(cursor.data)
+      const isPlain = !cursor.isErased && isPlainRecord(frame.bytes, cursor.dataOffset, cursor.dataBytes)
+      const id = isPlain ? undefined : idOfRecord(cursor.data)
       hasIds ||= id != null
     } catch (err) {
       throw err instanceof MalformedRecordError

@@ -11,7 +11,7 @@ const BOUNDS: Readonly<Partial<Record<BrokenName, Partial<Bounds>>>> = {
   'count-unadopted': { heights: [2], elections: [3] },
   'vote-by-end-only': { elections: [2] },
   'ack-before-sync': { deaths: 1, syncs: 2 },
-  'commit-before-sync': { deaths: 1, syncs: 1, readers: true },
+  'commit-before-sync': { deaths: 1, syncs: 2, readers: true },
   'stale-sync': { deaths: 1, syncs: 2 },
   'append-after-seal': { heights: [2], elections: [0], seals: true },
   'open-without-certificate': { heights: [1, 1], elections: [1, 0], seals: true },

@@ -139,7 +139,7 @@ export const QUICK: readonly Scenario[] = [
   },
   {
     name: 'followers that commit, and a death',
-    bounds: { heights: [1], elections: [1], deaths: 1, syncs: 1, seals: false, oldWords: false, readers: true },
+    bounds: { heights: [1], elections: [1], deaths: 1, syncs: 2, seals: false, oldWords: false, readers: true },
     reaches: [...DEATHS, 'decided by a follower']
   },
   {

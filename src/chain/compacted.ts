@@ -84,6 +84,17 @@ export class Survivor implements Block {
     return hashToId(this.bytes.subarray(0, HASH_BYTES))
   }
 
+  /** Returns true if both survivors have the same `segment`, without encoding that id. @internal */
+  sharesSegment (other: Survivor): boolean {
+    for (let at = 0; at < HASH_BYTES; at++) {
+      if (this.bytes[at] !== other.bytes[at]) {
+        return false
+      }
+    }
+
+    return true
+  }
+
   /** microseconds since 1970, by the master's clock */
   get timestamp (): Timestamp {
     return readNumber(this.bytes, FIELDS_AT + PROVEN.timestamp, NUMBER_BYTES)
@@ -143,7 +154,7 @@ export class Survivor implements Block {
 function writeNumber (bytes: Uint8Array, at: number, length: number, value: number): void {
   let rest = value
   for (let index = 0; index < length; index++) {
-    bytes[at + index] = rest % 0x100
+    bytes[at + index] = rest & 0xff
     rest = Math.floor(rest / 0x100)
   }
 }

@@ -1,6 +1,7 @@
 /**
- * Runs the tests for Dynamic Consistency Boundaries of Python's library `eventsourcing` against three nodes. The adapter
- * in `dcb/recorder.py` writes the options `where` and `ifNone`, and this server passes them to the library unchanged.
+ * Runs the tests for Dynamic Consistency Boundaries of Python's library `eventsourcing` against three nodes. The
+ * adapter in `dcb/recorder.py` writes the options `where` and `ifNone`, and this server passes them to the library
+ * unchanged.
  */
 import '../../src/base/polyfill.js'
 import { spawn } from 'node:child_process'

@@ -66,7 +66,9 @@ interface PlacedClause {
   readonly place: number
 }
 
-/** Decides like `matches`, for many records and many clauses. It only tries the clauses whose first term a record has. */
+/**
+ * Decides like `matches`, for many records and many clauses. It only tries the clauses whose first term a record has.
+ */
 export class SelectorLookup {
   /** the clauses by the header, and then by the digest, of their first term */
   readonly #clauses = new Map<string | undefined, Map<string, PlacedClause[]>>()

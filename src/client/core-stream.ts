@@ -512,9 +512,9 @@ export class CoreStream<T = unknown, In = InputOf<T>> {
   /**
    * Creates a proof that blocks are in this stream and on the disks of a majority of their shards. It can be verified
    * without a cluster: see `verifyProof`, and `encodeProof` for the file format. Pass a block's token or height, the
-   * result of an `append`, or a range of heights. The proof contains the data of these blocks, and no other data. It is verified
-   * before it is returned. In the compacted part of a stream, a proof can contain only one record. The proof names the
-   * id of the blocks' partition.
+   * result of an `append`, or a range of heights. The proof contains the data of these blocks, and no other data. It is
+   * verified before it is returned. In the compacted part of a stream, a proof can contain only one record. The proof
+   * names the id of the blocks' partition.
    *
    * @throws {BlockNotFoundError} {@link TrimmedError} if the block doesn't exist or no longer exists, or if the block
    * at the given height isn't the one that was appended
@@ -705,8 +705,8 @@ export class CoreStream<T = unknown, In = InputOf<T>> {
   }
 
   /**
-   * Like `erase`, for all records that currently match `where`, in all partitions. If there is no such record, it returns
-   * no erasure. As with `eraseKey`, it finds neither trimmed records nor copies in other streams.
+   * Like `erase`, for all records that currently match `where`, in all partitions. If there is no such record, it
+   * returns no erasure. As with `eraseKey`, it finds neither trimmed records nor copies in other streams.
    *
    * It writes no tombstone. Each erased record also leaves the history of its key, so the record before it may become
    * that key's latest record.

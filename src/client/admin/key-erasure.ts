@@ -1,6 +1,6 @@
 /**
- * Erases all records of a key or a selector. The individual steps are exported for the command line. Between the steps, the command
- * line asks for confirmation, and looks for copies of the records in other streams.
+ * Erases all records of a key or a selector. The individual steps are exported for the command line. Between the steps,
+ * the command line asks for confirmation, and looks for copies of the records in other streams.
  */
 import { InvalidArgumentError, KeyConflictError, StreamLockedError } from '../../base/errors.js'
 import { flag, Options } from '../../base/options.js'

@@ -25,8 +25,8 @@ export type ExactPosition = Height | string
 export interface Read<T> extends AsyncGenerator<T, void, undefined> {
   /**
    * The position after everything that was yielded: pass it as `from` to resume. It is undefined until the read has
-   * found its start. Once a read with `key` or `where` has ended, it is the position up to which a majority has confirmed
-   * that no other record matches, even if none was found. The condition `ifNone` takes that position.
+   * found its start. Once a read with `key` or `where` has ended, it is the position up to which a majority has
+   * confirmed that no other record matches, even if none was found. The condition `ifNone` takes that position.
    */
   readonly position: ExactPosition | undefined
 }

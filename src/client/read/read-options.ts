@@ -72,8 +72,8 @@ export interface StreamOptions extends ReadOptions {
    */
   readonly key?: NonNullable<RecordData['key']>
   /**
-   * reads only the records that match, such as `{ headers: { customer: 'c7' } }`. A majority of the shards confirms that
-   * none is missing. `last` and `limit` count only these records. It can't be combined with `key`
+   * reads only the records that match, such as `{ headers: { customer: 'c7' } }`. A majority of the shards confirms
+   * that none is missing. `last` and `limit` count only these records. It can't be combined with `key`
    * @default all blocks
    */
   readonly where?: Where

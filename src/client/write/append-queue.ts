@@ -624,7 +624,7 @@ export class AppendQueue {
     this.#context.sessions.heard(link.session, this.#options.clock.nowMs())
     this.#armWatch(link)
 
-    const isContentRefused = entry.isWhole === true && !entry.mayBeWritten &&
+    const isContentRefused = entry.isWhole === true && entry.mayBeFrom == null &&
       OF_CONTENT.some(refusal => err instanceof refusal) && !isRetryableForKnownStream(err)
     entry.mayBeWritten ||= err instanceof MasterReplacedError || !REFUSALS.some(refusal => err instanceof refusal)
     if (entry.mayBeWritten && !(err instanceof BusyError)) {

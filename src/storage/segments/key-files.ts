@@ -28,6 +28,9 @@ const CACHE_BYTES = 32 * 1024 * 1024
 const ENTRY_BYTES = 256
 /** number of words that are processed in one turn of the event loop */
 const SLICE_WORDS = 1 << 18
+/** more files than a process ever writes. A version and the number of a bucket fit into one safe integer */
+const VERSIONS_MAX = 2 ** 31
+const NO_PAIRS = new Uint32Array()
 
 /** Returns pairs that include all those with a hash that was searched for. They are ordered by their ordinals. */
 export type KeyBuckets = (hash: number) => Uint32Array
@@ -45,6 +48,8 @@ interface KeyFile {
   readonly version: number
   /** a checksum of what the file was built for; undefined until the file is read */
   tag: number | undefined
+  /** true if the file is known to have no pair with `ANY_HASH`, which most searches look for, and few files have */
+  lacksAnyHash: boolean
 }
 
 /** The files with one extension. All paths are given without it. */
@@ -53,7 +58,7 @@ export class KeyFiles {
   readonly #extension: string
   readonly #files = new Map<string, KeyFile>()
   #nextVersion = 0
-  readonly #cache = new LRUCache<number | string, Uint32Array>({
+  readonly #cache = new LRUCache<number, Uint32Array>({
     maxSize: CACHE_BYTES,
     sizeCalculation: ({ byteLength }) => byteLength + ENTRY_BYTES
   })
@@ -66,7 +71,7 @@ export class KeyFiles {
   /** Records that a file exists. */
   add (path: string, tag?: number): void {
     this.forget(path)
-    this.#files.set(path, { path, version: this.#nextVersion++, tag })
+    this.#files.set(path, { path, version: this.#nextVersion++, tag, lacksAnyHash: false })
   }
 
   /** Stops using a file. */
@@ -161,8 +166,11 @@ export class KeyFiles {
     // Many hashes may share a bucket that is too large for the cache.
     const buckets = new Map<number, Uint32Array>()
     for (const hash of hashes) {
+      if (hash === ANY_HASH && file.lacksAnyHash) {
+        continue
+      }
       const bucket = hash & mask
-      const name = `${file.version} ${bucket}`
+      const name = file.version + (1 + bucket) * VERSIONS_MAX
       let pairs = buckets.get(bucket) ?? this.#cache.get(name)
       if (pairs == null) {
         pairs = (await this.#readBuckets(file, directory, bucket, bucket + 1))?.[0]
@@ -172,9 +180,12 @@ export class KeyFiles {
         this.#cache.set(name, pairs)
       }
       buckets.set(bucket, pairs)
+      if (hash === ANY_HASH) {
+        file.lacksAnyHash = !pairs.some((word, at) => word === ANY_HASH && at % 2 === 0)
+      }
     }
 
-    return hash => buckets.get(hash & mask)!
+    return hash => buckets.get(hash & mask) ?? NO_PAIRS
   }
 
   /** Returns each hash of a file once, in chunks; undefined if the file has to be built. @throws {StorageError} */

@@ -70,6 +70,8 @@ export class KeyIndexer extends Job {
   readonly #queue = new PQueue({ concurrency: 1 })
   readonly #unindexed: SegmentFilter<ListedSegment>
   readonly #building = new Map<SegmentId, Promise<void>>()
+  /** by the segment that follows them */
+  readonly #summaries = new WeakMap<ListedSegment, KeySummary & { readonly indexTag: number }>()
   /** when each stream was last searched */
   readonly #searchedMs = new Map<StreamId, number>()
 
@@ -218,8 +220,16 @@ export class KeyIndexer extends Job {
    */
   #summaryAt (stream: StreamId, first: number, names: IndexedNames): KeySummary | undefined {
     const next = this.#options.segments.numbered(stream, first + SUMMARY_SEGMENTS)
+    if (next == null) {
+      return undefined
+    }
+    let summary = this.#summaries.get(next)
+    if (summary?.indexTag !== names.tag) {
+      summary = { stream, first, indexTag: names.tag, tag: crc32(next.segment, names.tag) }
+      this.#summaries.set(next, summary)
+    }
 
-    return next && { stream, first, tag: crc32(next.segment, names.tag) }
+    return summary
   }
 
   /** A stream's newest settings decide which headers are indexed in all its segments. */

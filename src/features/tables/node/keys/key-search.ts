@@ -339,7 +339,9 @@ export class KeySearch {
           yield { listed, from: Math.max(from, listed.baseHeight), to: end }
         }
       }
-      await results.yield()
+      if (results.shouldYield) {
+        await results.yield()
+      }
     }
   }
 
@@ -371,8 +373,13 @@ export class KeySearch {
     if (buckets == null) {
       return Array.from({ length: to - from }, (_, index) => base + (newestFirst ? to - 1 - index : from + index))
     }
+    const seek = seekInBuckets(buckets)
+    // Most summaries have none of the wanted records, and this finds that out faster.
+    if (forSummaries.clauses.every(clause => clause.some(hash => seek(hash, from, 1) == null))) {
+      return []
+    }
 
-    return [...candidatesOf(forSummaries, seekInBuckets(buckets), { from, to, newestFirst })]
+    return [...candidatesOf(forSummaries, seek, { from, to, newestFirst })]
       .filter(ordinal => ordinal !== STILL_SEARCHING)
       .map(ordinal => base + ordinal)
   }

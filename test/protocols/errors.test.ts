@@ -51,6 +51,7 @@ const SAMPLES: readonly CatenaryError[] = [
   new errors.ProducerForgottenError('ab'.repeat(16)),
   new errors.TailMismatchError('a.b', ''),
   new errors.KeyConflictError(3, 7),
+  new errors.SelectorConflictError(3, 7),
   new errors.IdConflictError('a token', 3, 7),
   new errors.RejectedRecordError('orders', 3, 'repeat'),
   new errors.RepeatedIdsError('CgIIAQ=='),

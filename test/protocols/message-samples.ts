@@ -24,6 +24,7 @@ const BY_TYPE: Readonly<Record<string, unknown>> = {
   Hash: Buffer.alloc(32, 3),
   Hashes: Buffer.alloc(64, 4),
   Hex128: Buffer.alloc(16, 5),
+  Hex256: Buffer.alloc(32, 6),
   Certificate: readFileSync(join(SOURCE, '../test/fixtures/receipt.bin')),
   Codec: 4,
   Runs: Buffer.of(3, 2, 1, 1),

@@ -16,7 +16,8 @@ const LENGTHS: Readonly<Record<string, number>> = {
   ActiveSegmentId: 32,
   Hash: 32,
   Hashes: 32,
-  Hex128: 16
+  Hex128: 16,
+  Hex256: 32
 }
 
 function maxOf (field: protobuf.Field): number | undefined {

@@ -98,7 +98,8 @@ async function measureCommands (
     const subjects = load.kind === 'ifHeight' ? [...services.keys()] : [SELF]
     return subjects.map(subject => ({ ...load, subject }))
   })
-  const rates = await inRounds(turns, { runs, seconds, warmUpSeconds: 2 * seconds }, async (turn, seconds) => {
+  // The warm-up is long, because code that runs once for 64 commands is compiled late.
+  const rates = await inRounds(turns, { runs, seconds, warmUpSeconds: 4 * seconds }, async (turn, seconds) => {
     const order: CommandOrder = { kind: turn.kind, callers: turn.callers, seconds }
     const workers = services.get(turn.subject)!.slice(0, turn.processes)
     workers.forEach(worker => worker.send(order))

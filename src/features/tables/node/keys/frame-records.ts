@@ -14,10 +14,12 @@ import {
   kindOf,
   parseFrame,
   Survivor,
+  survivorBytesOf,
   verifyFrameWithHashes
 } from '../../../../chain/index.js'
 import { RecordTerms } from '../../../../chain/selector.js'
 import { indexedRecordAt } from './index-pairs.js'
+import { allocateShared } from '../../../../chain/bytes.js'
 import type { Readable } from '../../../../actors/sealed/readable.js'
 import type { Frame, Height, Sequence, Timestamp } from '../../../../chain/index.js'
 import type { SelectorLookup } from '../../../../chain/selector.js'
@@ -165,7 +167,9 @@ function readFromWhole (
     const record = indexedRecordAt(cursor, readable.store.header.descriptor.settings)
     if (record != null && selector.matchedBy(new RecordTerms(record)).length > 0) {
       const { index, sequence, dataBytes, salt, data } = cursor
-      found.push({ height, survivor: encodeSurvivor(segmentHash, { frame, index, sequence, dataBytes, salt, data }) })
+      const memory = allocateShared(survivorBytesOf(dataBytes))
+      const survivor = encodeSurvivor(segmentHash, { frame, index, sequence, dataBytes, salt, data }, memory)
+      found.push({ height, survivor })
     }
   }
 

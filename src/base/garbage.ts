@@ -3,8 +3,11 @@
  * process has called `tuneCollector`.
  */
 
-/** V8 marks its whole heap whenever buffers have grown by 64 MiB, and Node.js allocates several for each counted one. */
-const YOUNG_BYTES = 12 * 1024 * 1024
+/**
+ * V8 marks its whole heap whenever buffers have grown by 64 MiB. With a much lower limit than this one, the requests in
+ * flight would survive two collections, and then stay until a full one.
+ */
+const YOUNG_BYTES = 32 * 1024 * 1024
 
 export interface Collector {
   /** Collects the young objects at the end of this turn of the event loop. */

@@ -18,10 +18,10 @@ const nativeMemory = addon.maps as { keepHeap(bytes: number): void } | undefined
 
 /**
  * Tunes the garbage collector for a process through which many bytes pass, as the command `catenary` does. That saves
- * up to half of a node's CPU time with large records. Call it once, before you start a node.
+ * over a third of a node's CPU time with large records. Call it once, before you start a node.
  *
  * It affects the whole process: the heap may triple between two full collections, young objects are collected after
- * every 12 MiB of Catenary's buffers, and glibc keeps up to 128 MiB of freed memory.
+ * every 32 MiB of Catenary's buffers, and glibc keeps up to 128 MiB of freed memory.
  */
 export function tuneCollector (): void {
   setFlagsFromString(`--heap-growing-percent=${HEAP_GROWING_PERCENT}`)

@@ -1,4 +1,4 @@
-import { joinBuffers } from '../../../base/garbage.js'
+import { joinBuffers, noteAllocated } from '../../../base/garbage.js'
 
 /** The bytes that have arrived on a connection and weren't processed yet. They are copied only to join chunks. */
 export class ReceivedBytes {
@@ -8,6 +8,7 @@ export class ReceivedBytes {
   #chunks: Buffer[] = []
 
   add (chunk: Buffer): void {
+    noteAllocated(chunk.length)
     this.#chunks.push(chunk)
     this.length += chunk.length
     this.total += chunk.length

@@ -1,6 +1,7 @@
 /** How followers learn that a block is committed, and what that costs. */
 import { expect } from 'chai'
 import { NOTICE_MS } from '../../src/actors/shard/segment-owner.js'
+import { SealReason } from '../../src/chain/index.js'
 import { ReplicateMessage } from '../../src/protocols/replicate/replicate.pb.js'
 import { unplacedFrame } from '../chain/examples.js'
 import { messagesDuring } from '../cluster/message-counts.js'
@@ -16,6 +17,7 @@ describe('the commit position', () => {
   let stream: Stream
   let master: SegmentOwner
   let follower: SegmentOwner
+  let masterRuntime: NodeRuntime
   let followerRuntime: NodeRuntime
 
   async function start (level?: number): Promise<void> {
@@ -27,6 +29,7 @@ describe('the commit position', () => {
     const owners = runtimes.map(({ shards }) => shards.tail(stream.id)!)
     master = owners.find(({ role }) => role === 'master')!
     follower = owners.find(({ role }) => role === 'follower')!
+    masterRuntime = runtimes[owners.indexOf(master)]!
     followerRuntime = runtimes[owners.indexOf(follower)]!
   }
   afterEach(async () => {
@@ -68,6 +71,26 @@ describe('the commit position', () => {
     const beganMs = cluster.now()
     expect((await followerRuntime.shards.readable(follower.segment)).commitEnd).to.equal(2)
     expect(cluster.now() - beganMs).to.be.below(NOTICE_MS / 2)
+  })
+
+  it('reaches the followers before their master resigns', async () => {
+    await start()
+    await stream.append('second', { ack: 'all' })
+    await masterRuntime.shards.resign()
+    while (follower.master === masterRuntime.self && follower.endKnown) {
+      await cluster.sleep(0.05)
+    }
+    expect(follower.commitEnd).to.equal(2)
+  })
+
+  it('no longer waits once a seal begins', async () => {
+    await start()
+    await stream.append('second', { ack: 'all' })
+    const sealed = master.seal(SealReason.full)
+    await cluster.sleep(1)
+    const { commitEnd } = follower
+    await sealed
+    expect(commitEnd).to.equal(2)
   })
 
   it('can be known to a follower with readers before the master knows it', async () => {

@@ -127,8 +127,8 @@ export function idOfRecord (bytes: Uint8Array): Uint8Array | undefined {
 }
 
 /**
- * Returns true if these bytes are a valid record with a value, at most a short key, and no headers. Most records are, and
- * a master then needs neither a view nor a cursor to check them.
+ * Returns true if these bytes are a valid record with a value, at most a short key, and no headers. Most records are,
+ * and a master then needs neither a view nor a cursor to check them.
  *
  * @internal
  */

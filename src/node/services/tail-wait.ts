@@ -79,7 +79,7 @@ export class TailWait {
  */
 export async function untilChanged (
   clock: Clock,
-  { onChange }: Readable,
+  segment: Pick<Readable, 'onChange'>,
   ms: number,
   signals: readonly AbortSignal[]
 ): Promise<void> {
@@ -88,7 +88,7 @@ export async function untilChanged (
   }
 
   const { promise, resolve } = Promise.withResolvers<void>()
-  const ends = [onChange(resolve), clock.after(ms, resolve), ...signals.map(signal => onAbort(signal, resolve))]
+  const ends = [segment.onChange(resolve), clock.after(ms, resolve), ...signals.map(signal => onAbort(signal, resolve))]
   try {
     await promise
   } finally {

@@ -131,6 +131,10 @@ describe('selectors on nodes', () => {
       const height = await add(stream, 'x', 'a')
       await roll(stream)
       expect(await find(stream, { selector: [[key('x')]] })).to.deep.equal([height])
+      await eventually(
+        'all nodes have an index',
+        () => [0, 1, 2].every(node => cluster.pathsOf(node, stream.id, '.keys').length === 1)
+      )
       const { message } = await failureOf(find(stream, { selector: [[tag('a')]] }))
       expect(message).to.contain(`catenary stream alter ${stream.name} --indexed-headers other,tag`)
 

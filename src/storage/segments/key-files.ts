@@ -11,6 +11,7 @@ import { ALIGNMENT_BYTES } from './mapped-data.js'
 import type { Clock } from '../../base/clock.js'
 import type { Disk } from '../disk/disk.js'
 import type { MapCache } from '../disk/map-cache.js'
+import type { KeyBuckets } from '../segment-store.js'
 
 /** the hash that no key and no header has. Its ordinals may have any hash */
 export const ANY_HASH = 0
@@ -31,9 +32,6 @@ const SLICE_WORDS = 1 << 18
 /** more files than a process ever writes. A version and the number of a bucket fit into one safe integer */
 const VERSIONS_MAX = 2 ** 31
 const NO_PAIRS = new Uint32Array()
-
-/** Returns pairs that include all those with a hash that was searched for. They are ordered by their ordinals. */
-export type KeyBuckets = (hash: number) => Uint32Array
 
 export interface KeyFilesOptions {
   readonly disk: Disk

@@ -159,6 +159,16 @@ describe('an event store', () => {
       ).to.deep.equal(['InvalidArgumentError', 0, 0])
     })
 
+    it('fills larger frames after the limit for frames has grown', async () => {
+      const shop = await create()
+      await shop.append(event('first'), { ifAbsent: true })
+      await shop.alter({ segmentBytes: 4 << 20 })
+      const value = 'x'.repeat(50_000)
+      await Promise.all(keysFor(4).map(async key => await shop.append({ key, value }, { ifAbsent: true })))
+
+      expect((await frameSizesOf(shop)).at(-1)).to.equal(4)
+    })
+
     it('writes each list once while the master is killed', async () => {
       const shop = await create()
       await shop.append(event('first'), { ifAbsent: true })

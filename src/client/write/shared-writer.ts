@@ -78,6 +78,8 @@ interface SharedLane {
   readonly partition: number
   readonly waiting: SharedAppend[]
   writer?: Writer
+  /** the stream's limit for a frame when `writer` was made, which a writer keeps */
+  writerFrameBytesMax?: number
   sending?: Promise<void> | undefined
 }
 
@@ -252,7 +254,10 @@ export class SharedWriter {
     if (this.#ending.signal.aborted) {
       throw new ClosedError('not written: closed before it was sent')
     }
-    if (lane.writer == null || lane.writer.failure != null) {
+    const { frameBytesMax } = lane.target
+    if (lane.writer == null || lane.writer.failure != null || lane.writerFrameBytesMax !== frameBytesMax) {
+      lane.writer?.abort()
+      lane.writerFrameBytesMax = frameBytesMax
       lane.writer = lane.target.appendingWriter(routes.fixed == null ? routes.targets.length : undefined)
     }
     const { writer, partition } = lane

@@ -169,6 +169,19 @@ describe('an event store', () => {
       expect((await frameSizesOf(shop)).at(-1)).to.equal(4)
     })
 
+    it('fails only the condition without a key while the master is killed', async () => {
+      const shop = await create()
+      await shop.append(event('first'), { ifAbsent: true })
+      const master = cluster.indexOf((await cluster.masterOf(client, shop)).peerId)
+      const valid = shop.append(event('a'), { ifAbsent: true })
+      const invalid = failureOf(shop.append({ value: 'no key' }, { ifAbsent: true }))
+      cluster.killNode(master)
+      await valid.finally(async () => await cluster.startNode(master))
+
+      expect(await invalid).to.include({ name: 'InvalidArgumentError' })
+      expect(await textsOf(shop.stream())).to.deep.equal(['first', 'a'])
+    })
+
     it('writes each list once while the master is killed', async () => {
       const shop = await create()
       await shop.append(event('first'), { ifAbsent: true })

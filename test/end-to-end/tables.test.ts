@@ -304,7 +304,7 @@ describe('keys', () => {
         'get: key is 7': async () => table.get(7 as never),
         'put: key is': async () => table.put(undefined as never, '1'),
         'change returned undefined': async () => table.update('a', () => undefined as never),
-        'exactly one record, with a key': async () => stream.append({ value: '1' }, { ifAbsent: true }),
+        'ifHeight and ifAbsent need a key': async () => stream.append({ value: '1' }, { ifAbsent: true }),
         'keyIndex needs content records': async () => create({ content: 'bytes' })
       }
       for (const [words, call] of Object.entries(calls)) {

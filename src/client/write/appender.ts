@@ -1,5 +1,5 @@
 import { onAbort, unlessAborted } from '../../base/abort.js'
-import { ID_HEADER } from '../../chain/index.js'
+import { ID_HEADER, keyOfRecord } from '../../chain/index.js'
 import { CatenaryError, ClosedError, DeadlineError, InvalidArgumentError } from '../../base/errors.js'
 import { parseHeights } from '../partitions/position.js'
 import { isRetryable } from '../routing/attempts.js'
@@ -176,6 +176,12 @@ export class Appender<W extends Appending, R> {
     checkCondition('append', given)
     signal?.throwIfAborted()
 
+    const hasKeyCondition = ifHeight != null || ifAbsent
+    if (hasKeyCondition && hasRecords && keyOfRecord(blocks[0]!) == null) {
+      throw new InvalidArgumentError(
+        "append: ifHeight and ifAbsent need a key. Give one to the record, or to a list's first record"
+      )
+    }
     if (id != null) {
       if (!hasRecords) {
         throw new InvalidArgumentError(
@@ -196,7 +202,7 @@ export class Appender<W extends Appending, R> {
       blocks: sign ? blocks.map(record => stamped(record, this.#context)) : blocks,
       hasRecords,
       hasId: lastWithId === 0,
-      keyConditions: ifHeight != null || ifAbsent ? [{ index: 0, height: ifHeight }] : [],
+      keyConditions: hasKeyCondition ? [{ index: 0, height: ifHeight }] : [],
       ifNone: ifNone && checkedIfNone(ifNone),
       options: sign ? { ...options, sign } : options
     }

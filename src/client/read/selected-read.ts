@@ -3,6 +3,7 @@ import { AnySignal } from '../../base/abort.js'
 import { ClosedError, InvalidArgumentError } from '../../base/errors.js'
 import { inParallel } from '../../base/in-parallel.js'
 import { Options } from '../../base/options.js'
+import { partitionCountOf, wholeNameOf } from '../../chain/index.js'
 import { checkPlacedKeys } from '../../protocols/find/service.js'
 import { formatHeights, isHeights, needsPartition, position } from '../partitions/position.js'
 import { partitionsOfKeys, selectionOf, selectionOfKey } from '../selection.js'
@@ -54,6 +55,8 @@ export function readSelected<V> (
   }
   checkStart(options)
   checkedRange({ from: isHeights(from) ? undefined : from, until: isHeights(until) ? undefined : until }, 'until')
+  checkNamedPartitions(from, all[0]!)
+  checkNamedPartitions(until, all[0]!)
   const selection = key == null ? selectionOf(where, 'stream: where') : selectionOfKey(key)
   const ofKeys = partitionsOfKeys(selection, all.length)
   if (ofKeys != null) {
@@ -65,6 +68,14 @@ export function readSelected<V> (
   }
 
   return new SelectedBlocks(new SelectedReader<V>(asked, selection.selector, options, schema))
+}
+
+function checkNamedPartitions (place: Place | undefined, { settings }: SelectablePartition): void {
+  if (isHeights(place) && place.length > partitionCountOf(settings)) {
+    throw new InvalidArgumentError(
+      `stream: ${wholeNameOf(settings)} has no partition ${place.length - 1}. Use the position of a read of this stream`
+    )
+  }
 }
 
 function checkForSeveral ({ from, until, after, last }: SelectedOptions): void {

@@ -54,7 +54,7 @@ export type {
 export type { TableView } from '../features/tables/client/table-view.js'
 export type { TableChange, TableKey } from '../features/tables/client/table-watch.js'
 export type { EraseOptions, ErasureProgress, ErasureReport, GoneOptions } from '../client/admin/erasures.js'
-export type { EraseKeyOptions } from '../client/admin/key-erasure.js'
+export type { EraseKeyOptions, EraseWhereOptions } from '../client/admin/key-erasure.js'
 export { toLines, toRecords } from '../client/read/transforms.js'
 export type { CutOptions, LineOptions } from '../client/read/transforms.js'
 export { blockBytesMax } from '../client/write/frame-size.js'

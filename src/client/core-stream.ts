@@ -22,7 +22,7 @@ import { APPEND_OPTIONS } from './write/write-options.js'
 import type { Height, Proof, Recovery, Settings, StreamId, Timestamp } from '../chain/index.js'
 import type { AddPartitionsRequest } from '../protocols/admin/service.js'
 import type { EraseOptions } from './admin/erasures.js'
-import type { EraseKeyOptions } from './admin/key-erasure.js'
+import type { EraseKeyOptions, EraseWhereOptions } from './admin/key-erasure.js'
 import type { CloseOptions } from './closing.js'
 import type { CallOptions, InfoOptions, RemoveStreamOptions, TrimOptions } from './options.js'
 import type { ChangeableSettings } from './stream-settings.js'
@@ -708,13 +708,13 @@ export class CoreStream<T = unknown, In = InputOf<T>> {
    * Like `erase`, for all records that currently match `where`, in all partitions. If there is no such record, it
    * returns no erasure. As with `eraseKey`, it finds neither trimmed records nor copies in other streams.
    *
-   * It writes no tombstone. Each erased record also leaves the history of its key, so the record before it may become
-   * that key's latest record.
+   * It writes no tombstone. Each erased record also leaves the history of its key. In an event store, pass `asEvents`.
    *
+   * @throws {InvalidArgumentError} without `asEvents`, if a key's previous value would become its latest one again
    * @throws {InvalidArgumentError} if `where` is empty or has an empty clause, or names a header that isn't indexed
    * @throws as `erase` does
    */
-  async eraseWhere (where: Where, options?: EraseOptions): Promise<StreamErasure[]> {
+  async eraseWhere (where: Where, options?: EraseWhereOptions): Promise<StreamErasure[]> {
     return await eraseWhere(this.parts, where, options)
   }
 

@@ -28,7 +28,7 @@ const HARMLESS: Record<string, string> = {
     graceMs group.from ifExists joinKey keepAll lowerEpochs newDirectory open operators founders recoveries recoveryKeys
     recoverStream.recoveryKey recoverStream.keep takeOver trust trustKeys uses count verify.from tombstone reserve
     poll.limit longPoll.limit fetchBatch.limit limitBytes info.last kafkaClientCa kafkaOauth consoleHosts
-    dropDeadLetters`,
+    dropDeadLetters asEvents`,
   'undefined is the usual way to leave a switch off':
     'crlf follow fresh inspect mixPartitions once proof provisional repeated repeatKeys sign',
   'an omitted setting keeps its value, or gets its default':

@@ -248,5 +248,9 @@ describe('the commands for erasures and backups, in a cluster with permissions',
     )
     expect(await erasedIn(shop)).to.have.length(3)
     await eventually('only one record is left', async () => (await linesOf('read shop')).join() === 'd for alan')
+
+    await sell('d', 'bob')
+    expect((await catenary('stream erase shop --header customer=bob --yes')).stderr).to.contain('--as-events')
+    expect((await catenary('stream erase shop --header customer=bob --as-events --yes')).code).to.equal(0)
   })
 })

@@ -407,12 +407,16 @@ describe('an event store', () => {
       expect(() => shop.stream({ where: ADA, key: 'a' })).to.throw().that.includes(refusal)
     })
 
-    it('erases the matching records of all partitions, and writes no tombstone', async () => {
+    it('erases in all partitions without a tombstone, and uncovers an earlier record only among events', async () => {
       const shop = await create({ partitions: 2 })
       await shop.append(event('k0', 'alan', 'kept'))
       await Promise.all(keysFor(6).map(async key => await shop.append(event(key))))
 
-      expect((await shop.eraseWhere(ADA, { delayMs: 0 })).map(({ partition }) => partition)).to.deep.equal([0, 1])
+      expect((await failureOf(shop.eraseWhere(ADA))).message).to.contain('asEvents')
+      expect(await shop.erasures.list()).to.deep.equal([])
+
+      const erasures = await shop.eraseWhere(ADA, { asEvents: true, delayMs: 0 })
+      expect(erasures.map(({ partition }) => partition)).to.deep.equal([0, 1])
       await eventually('only one record is left', async () => (await textsOf(shop.stream())).join() === 'kept')
     })
 

@@ -384,7 +384,7 @@ describe('selectors on nodes', () => {
       ]
       expect(kindsOfFiles()).to.include.members(['data', 'keys', 'summary'])
 
-      await stream.eraseWhere({ headers: { tag: SECRET } }, { delayMs: 0 })
+      await stream.eraseWhere({ headers: { tag: SECRET } }, { asEvents: true, delayMs: 0 })
       await stream.erasures.gone()
       expect(kindsOfFiles()).to.deep.equal([])
       await eventually('the summaries are rebuilt', () => summariesOf(stream).join() === '1,1,1')

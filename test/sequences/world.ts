@@ -455,7 +455,7 @@ export class World {
 
   async #eraseWhere (model: StreamModel, stream: Stream, customer: string): Promise<void> {
     if (await this.#indexHeaders(model, stream)) {
-      await stream.eraseWhere({ headers: { customer } }, { delayMs: 0 })
+      await stream.eraseWhere({ headers: { customer } }, { asEvents: true, delayMs: 0 })
       await this.#untilErased(stream, model.ofCustomer(customer).flatMap(({ token }) => model.erase(token)))
     }
   }

@@ -10,6 +10,7 @@ import {
   blocksOfKey,
   blocksOfSelector,
   checkErasure,
+  checkSelectedKeys,
   deleteKey,
   deleteUncoveredKeys,
   requestsFor
@@ -37,6 +38,7 @@ interface EraseArguments extends SelectionArguments {
   readonly stream: string
   readonly blocks?: readonly string[]
   readonly list?: string
+  readonly asEvents: boolean
   readonly tombstone: boolean
   readonly backup?: string
   readonly reference?: string
@@ -70,6 +72,11 @@ export const eraseCommand = defineCommand<EraseArguments>(
           textOption('all records with this key up to now, in all partitions')
         )
         .option('header', selectHeaderOption)
+        .option('as-events', {
+          type: 'boolean',
+          default: false,
+          describe: 'with --header: the stream is no table, so a key may lose its latest record and keep earlier ones'
+        })
         .option('tombstone', {
           type: 'boolean',
           default: true,
@@ -119,6 +126,9 @@ export const eraseCommand = defineCommand<EraseArguments>(
       if (given.backup != null && where == null) {
         throw new UsageError('--backup searches for records, so it needs --record-key KEY or --header NAME=VALUE')
       }
+      if (given.asEvents && header == null) {
+        throw new UsageError('--as-events needs --header NAME=VALUE')
+      }
       const selector = where && selectionOf(where, '--header').selector
       const plan = { ...given, selector, key: recordKey != null && header == null ? fromText(recordKey) : undefined }
 
@@ -165,9 +175,11 @@ async function eraseBlocks (
     const elsewhere = await whereElseToLook(client, found, given, signal)
     throw new Error([`nothing to erase: ${name} has no such records`, ...elsewhere, ...left].join('. '))
   }
-  if (selector == null) {
-    for (const { stream, blocks } of found) {
+  for (const { stream, blocks } of found) {
+    if (selector == null) {
       await stream.parts.first.erasures.checkKeys(blocks.map(({ height }) => height), signal)
+    } else if (key == null && !given.asEvents) {
+      await checkSelectedKeys(stream.parts.first, blocks, signal)
     }
   }
   for (const { stream, blocks } of wanted) {

@@ -42,7 +42,18 @@ const ERASE_KEY_OPTIONS = new Options(
   { ...ERASE_TABLE, tombstone: flag.or(true) } satisfies OptionTable<EraseKeyOptions>
 )
 
-const ERASE_WHERE_OPTIONS = new Options('eraseWhere', ERASE_TABLE)
+export interface EraseWhereOptions extends EraseOptions {
+  /**
+   * States that the stream holds events, and isn't used as a table. A key may then lose its latest record and keep
+   * earlier ones. Otherwise that is refused, because a table would return the previous value again @default false
+   */
+  readonly asEvents?: boolean | undefined
+}
+
+const ERASE_WHERE_OPTIONS = new Options(
+  'eraseWhere',
+  { ...ERASE_TABLE, asEvents: flag.or(false) } satisfies OptionTable<EraseWhereOptions>
+)
 
 /**
  * Blocks to erase, in ascending order. They are identified by tokens if possible, because a height alone may mean
@@ -81,9 +92,13 @@ export async function eraseKey (
 }
 
 /** Does the work of `Stream.eraseWhere`. */
-export async function eraseWhere (parts: Partitions, where: unknown, options?: EraseOptions): Promise<StreamErasure[]> {
+export async function eraseWhere (
+  parts: Partitions,
+  where: unknown,
+  options?: EraseWhereOptions
+): Promise<StreamErasure[]> {
   const { selector } = selectionOf(where, 'eraseWhere: where')
-  const { delayMs, signal } = ERASE_WHERE_OPTIONS.of(options)
+  const { asEvents, delayMs, signal } = ERASE_WHERE_OPTIONS.of(options)
   const erase = { delayMs, reference: options?.reference, signal }
   if (selector.some(clause => clause.length === 0)) {
     throw new InvalidArgumentError('eraseWhere: {} would select all records. Give each clause a key or a header')
@@ -91,11 +106,30 @@ export async function eraseWhere (parts: Partitions, where: unknown, options?: E
   const found = await parts.eachCurrent(signal, async partition => {
     const blocks = await blocksOfSelector(partition, selector, signal)
     await checkErasure(partition, blocks, erase)
+    if (!asEvents) {
+      await checkSelectedKeys(partition, blocks, signal)
+    }
     return blocks
   })
   const erasures = await parts.each(async (partition, index) => await requestAll(partition, found[index] ?? [], erase))
 
   return erasures.flat()
+}
+
+/** @throws {InvalidArgumentError} if the erasure of a selector's records would bring a table's earlier value back */
+export async function checkSelectedKeys (
+  partition: Partition,
+  blocks: NamedBlocks,
+  signal: AbortSignal | undefined
+): Promise<void> {
+  const [latest] = await partition.erasures.uncoveredBy(blocks.map(({ height }) => height), signal)
+  if (latest != null) {
+    throw new InvalidArgumentError(
+      `Nothing was erased, because a key would lose its latest record, at height ${latest.height} of ` +
+        `${partition.settings.name}, and a table would return its previous value. If the stream holds events, add ` +
+        'asEvents: true or --as-events. If it is a table, first put or delete the key again'
+    )
+  }
 }
 
 async function requestAll (partition: Partition, blocks: NamedBlocks, options: EraseOptions): Promise<StreamErasure[]> {

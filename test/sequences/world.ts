@@ -29,8 +29,8 @@ import type { Refusal } from './refusals.js'
 
 const SETTINGS = { content: 'records', segmentBytes: 64 * 1024 } as const
 const BLOCK_BYTES_MAX = 2 * 1024 * 1024
-/** 15 of these fill a segment */
-const VALUE_BYTES = 4_000
+/** 15 of these fill a segment, and two fit into the frame of a transaction */
+const VALUE_BYTES = 3_960
 /** each stream of a sequence begins with these, so that few operations find nothing to do */
 const FIRST_RECORDS = 20
 /** the clients of the load, each with a key of its own, and the most transactions that each commits per operation */

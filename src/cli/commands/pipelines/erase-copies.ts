@@ -94,11 +94,14 @@ export async function findCopies (
         )
         if (all.some(({ sourceHeight }) => !isInAscending(ranges, sourceHeight))) {
           const whole = wholeNameOf(stream.settings)
-          const [part, flag] = isOneKey(selector!) ? ['key', '--record-key KEY'] : ['header', '--header NAME=VALUE']
+          const part = isOneKey(selector!) ? 'key' : 'header'
+          const command = part === 'key'
+            ? `catenary stream erase ${whole} --record-key KEY --derived`
+            : `catenary stream erase ${whole} --header NAME=VALUE --derived`
           unsearched.add(
             `${whole} has records with this ${part} that were made of blocks that ${
               wholeNameOf(from.settings)
-            } no longer has. If the ${part} means the same there: catenary stream erase ${whole} ${flag} --derived`
+            } no longer has. If the ${part} means the same there: ${command}`
           )
         }
         if (made.length === 0) {

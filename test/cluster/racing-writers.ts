@@ -6,6 +6,7 @@
 import { randomInt } from 'node:crypto'
 import { connect } from '../../src/api/connect.js'
 import { SelectorConflictError } from '../../src/base/errors.js'
+import { collect } from './keyed-records.js'
 
 const VALUES = 10
 
@@ -36,10 +37,7 @@ async function race (): Promise<void> {
   while (!stop.signal.aborted) {
     const where = Array.from({ length: randomInt(1, 3) }, () => ({ headers: randomHeaders(shapes[randomInt(3)]!) }))
     const history = stream.stream({ where })
-    let seen = 0
-    for await (const _ of history) {
-      seen++
-    }
+    const seen = (await collect(history)).length
     const ifNone: RacedCondition = { where, from: Number(history.position) }
     try {
       const record = { headers: randomHeaders(['type', 'tag']), value: JSON.stringify({ ...ifNone, seen }) }
@@ -55,4 +53,4 @@ async function race (): Promise<void> {
 
 await Promise.all(Array.from({ length: Number(writers) }, race))
 await client.close()
-process.send!(result, () => process.disconnect!())
+process.send!(result, () => process.disconnect())

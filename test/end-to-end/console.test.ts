@@ -841,6 +841,7 @@ describe('the console', () => {
       await browser.textWith(/Live: [^]*pay 10/)
       await failing.startNode(1)
       await browser.textWith(/^(?![^]*(not confirmed|No majority))[^]*● open[^]*Verified up to height/)
+      await browser.textWith('pay 10') // The rows are replaced batch by batch, and this one is in the second segment.
       expect(await marks()).to.deep.equal(['verified', 'verified'])
     } finally {
       await browser.open('about:blank')

@@ -176,7 +176,11 @@ describe('an event store', () => {
       const valid = shop.append(event('a'), { ifAbsent: true })
       const invalid = failureOf(shop.append({ value: 'no key' }, { ifAbsent: true }))
       cluster.killNode(master)
-      await valid.finally(async () => await cluster.startNode(master))
+      try {
+        await valid
+      } finally {
+        await cluster.startNode(master)
+      }
 
       expect(await invalid).to.include({ name: 'InvalidArgumentError' })
       expect(await textsOf(shop.stream())).to.deep.equal(['first', 'a'])

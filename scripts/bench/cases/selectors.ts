@@ -182,7 +182,8 @@ async function write (stream: Stream, from: number, to: number, customers: numbe
 
 async function read (stream: Stream, options: StreamOptions, expected: number): Promise<void> {
   let found = 0
-  for await (const _ of stream.stream(options)) {
+  const records = stream.stream(options)
+  while ((await records.next()).done !== true) {
     found++
   }
   checkCount(found, expected)

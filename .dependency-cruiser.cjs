@@ -35,11 +35,12 @@ const FEATURES = {
   ids: [],
   pipelines: [],
   redundancy: [],
-  passwords: [],
+  logins: [],
+  'http-api': ['logins'],
   mirror: [],
   groups: ['pipelines'],
   transactions: ['groups'],
-  kafka: ['archive', 'groups', 'passwords', 'pipelines', 'transactions'],
+  kafka: ['archive', 'groups', 'logins', 'pipelines', 'transactions'],
   console: []
 }
 

@@ -50,7 +50,7 @@ describe('the command line', () => {
         ['node --data d --zone a', '--zone'],
         ['node --data d --trim-delay 20', '--trim-delay: 20 has no unit: write 20s,'],
         ['node --data d --http here', '--http: invalid value here: expected a port'],
-        ['node --data d --kafka-cert c --kafka-key k', '--kafka-cert requires --kafka'],
+        ['node --data d --tls-cert c --tls-key k', '--tls-cert requires --kafka'],
         ['node --data d --etcd-key k', '--etcd-key requires --etcd-cert'],
         ['node --data d --console-host h', '--console-host requires --console'],
         ['testnet --num-partitions 2', 'require --kafka'],

@@ -27,7 +27,7 @@ const HARMLESS: Record<string, string> = {
     `acceptDifferences acceptErased acceptLoss acceptTorn acceptUnsigned ackWhen credential delayMs expiresMs force
     graceMs group.from ifExists joinKey keepAll lowerEpochs newDirectory open operators founders recoveries recoveryKeys
     recoverStream.recoveryKey recoverStream.keep takeOver trust trustKeys uses count verify.from tombstone reserve
-    poll.limit longPoll.limit fetchBatch.limit limitBytes info.last kafkaClientCa kafkaOauth consoleHosts
+    poll.limit longPoll.limit fetchBatch.limit limitBytes info.last tlsClientCa oauth consoleHosts
     dropDeadLetters asEvents`,
   'undefined is the usual way to leave a switch off':
     'crlf follow fresh inspect mixPartitions once proof provisional repeated repeatKeys sign',
@@ -42,8 +42,8 @@ const HARMLESS: Record<string, string> = {
     maxHandleMs node partition pauseMaxMs repairBytesPerSecond repairDelayMs requestTimeoutMs scrubPeriodMs signal size
     timeoutMs trimDelayMs waitMs zone finish`,
   'it describes the caller or the node':
-    `announce connect.peers console consoleDashboard createdAt env etcd firstPeers http kafka kafkaCertificate
-    kafkaClientName kafkaSecret keyFile listen privateKey roomBytes sources createNode.name
+    `announce connect.peers console consoleDashboard createdAt env etcd firstPeers http kafka tlsCertificate
+    tlsClientName passwordSecret keyFile listen privateKey roomBytes sources createNode.name
     foundCluster.name joinCluster.name startTogether.name startTestCluster.nodes`,
   'it adds to what is written or proven': 'headers reason receipt reference skip source timestamp traceHeaders'
 }

@@ -5,8 +5,9 @@ import { join } from 'node:path'
 import { connect } from 'node:tls'
 import { expect } from 'chai'
 import { InvalidArgumentError } from '../../src/base/errors.js'
-import { issuerOfAnother } from '../../src/features/kafka/server/certificate-files.js'
+import { issuerOfAnother } from '../../src/features/logins/server/certificate-files.js'
 import { kafka } from '../../src/features/kafka/feature.js'
+import { logins } from '../../src/features/logins/feature.js'
 import { freePorts } from '../../src/node/start/free-ports.js'
 import { failureOf } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
@@ -52,11 +53,11 @@ describe('a node that trusts an intermediate CA for Kafka clients', () => {
     laptops = await certify(folder, 'laptops', '/CN=laptops', root, true)
     service = await certify(folder, 'service', '/CN=billing', clients)
     laptop = await certify(folder, 'laptop', '/CN=billing', laptops)
-    const kafkaCertificate = await certify(folder, 'node', '/CN=node', root)
+    const tlsCertificate = await certify(folder, 'node', '/CN=node', root)
     port = (await freePorts(1))[0]!
     cluster = await LocalCluster.start(1, {
-      kafkaCertificate,
-      kafkaClientCa: clients.cert,
+      tlsCertificate,
+      tlsClientCa: clients.cert,
       kafkaPorts: [port],
       http: '0'
     })
@@ -129,7 +130,8 @@ describe('a node that allows Kafka clients only one mechanism over TLS', () => {
       { kafkaMechanisms: ['OAUTHBEARER'] }
     ] as const
     for (const choice of choices) {
-      expect(() => kafka({ kafka: ['9092'], ...choice }, undefined)).to.throw(InvalidArgumentError)
+      expect(() => kafka({ kafka: ['9092'], ...choice }, undefined, logins({ tlsClientName: 'cn', ...choice }))).to
+        .throw(InvalidArgumentError)
     }
   })
 })

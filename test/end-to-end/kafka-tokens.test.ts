@@ -1,7 +1,8 @@
 import { generateKeyPairSync } from 'node:crypto'
 import { expect } from 'chai'
-import { REFETCH_MS, RENEW_MS } from '../../src/features/kafka/users/issuer-keys.js'
-import { Tokens } from '../../src/features/kafka/users/tokens.js'
+import { REFETCH_MS, RENEW_MS } from '../../src/features/logins/issuer-keys.js'
+import { bearerExchange } from '../../src/features/kafka/users/mechanism.js'
+import { Tokens } from '../../src/features/logins/tokens.js'
 import { eventually } from '../cluster/eventually.js'
 import { Issuer } from '../features/kafka/credentials.js'
 import { ManualClock } from '../manual-clock.js'
@@ -19,7 +20,7 @@ describe('the tokens of Kafka clients', () => {
   }
   /** Returns the lifetime of a login in seconds, or undefined if the token is refused. */
   async function logIn (token: string): Promise<number | undefined> {
-    const step = await tokens.exchange()(Buffer.from(`n,,\u0001auth=Bearer ${token}\u0001\u0001`), {} as Session)
+    const step = await bearerExchange(tokens)(Buffer.from(`n,,\u0001auth=Bearer ${token}\u0001\u0001`), {} as Session)
 
     return 'identity' in step ? Math.round(step.identity.lifetimeMs / 1000) : undefined
   }

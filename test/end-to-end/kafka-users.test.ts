@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { connect as connectTls } from 'node:tls'
 import { expect } from 'chai'
 import { NotAllowedError } from '../../src/base/errors.js'
-import { certificateName } from '../../src/features/kafka/users/certificate-name.js'
+import { certificateName } from '../../src/features/logins/certificate-name.js'
 import { freePorts } from '../../src/node/start/free-ports.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
@@ -136,7 +136,7 @@ describe('the users of Kafka clients', () => {
     needs(this, 'OpenSSL')
     const files = await loginFiles(folder)
     ;[ca, port] = [files.ca, (await freePorts(1))[0]!]
-    options = { ...files.options, kafkaOauth: await issuer.start(), kafkaPorts: [port], closed: true }
+    options = { ...files.options, oauth: await issuer.start(), kafkaPorts: [port], closed: true }
     cluster = await LocalCluster.start(1, options)
     operator = await cluster.operator()
     await operator.createStream('orders', { content: 'records', replication: 1, segmentBytes: 1024 * 1024 })

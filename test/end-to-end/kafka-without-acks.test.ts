@@ -79,7 +79,7 @@ describe('the records of a Kafka producer with acks=0', () => {
 
   it('are all written with TLS, and although several connections share a quota', async function () {
     needs(this, 'OpenSSL')
-    await start(1_500, { kafkaCertificate: await certify(folder, 'node', '/CN=node') })
+    await start(1_500, { tlsCertificate: await certify(folder, 'node', '/CN=node') })
     const sockets = [0, 1, 2].map(() => connectTls({ host: '127.0.0.1', port, rejectUnauthorized: false }))
     await Promise.all(sockets.flatMap(socket => [send(socket), once(socket, 'close')]))
 

@@ -12,7 +12,7 @@ import { BlockNotFoundError, CatenaryError, ErasedError, NotAllowedError, QuotaE
 import { hashToId, parseToken } from '../../src/chain/index.js'
 import { overLibp2p } from '../../src/api/client-over-libp2p.js'
 import { KAFKA } from '../../src/features/kafka/wire/errors.js'
-import { makePassword } from '../../src/features/kafka/users/signed-password.js'
+import { makePassword } from '../../src/features/logins/signed-password.js'
 import { freePorts } from '../../src/node/start/free-ports.js'
 import { openArchive } from '../../src/features/backup/offline/index.js'
 import { createClientHost } from '../../src/transport/client-host.js'

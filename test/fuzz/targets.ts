@@ -39,7 +39,7 @@ import { APIS } from '../../src/features/kafka/wire/apis.js'
 import { parseBatch, toFrames } from '../../src/features/kafka/wire/batch.js'
 import { decodeHeader, decodeRequest } from '../../src/features/kafka/wire/codec.js'
 import { KafkaError } from '../../src/features/kafka/wire/errors.js'
-import { checkPassword, makePassword } from '../../src/features/kafka/users/signed-password.js'
+import { checkPassword, makePassword } from '../../src/features/logins/signed-password.js'
 import { hasVersion } from '../../src/features/kafka/wire/schema.js'
 import { ADMIN } from '../../src/protocols/admin/calls.js'
 import {

@@ -33,7 +33,7 @@ export async function unpack (release: string): Promise<string> {
 
 /** Returns the options of nodes whose files are in `home`. */
 export async function optionsIn (home: string, nodes = NODES): Promise<LocalOptions & Pick<Running, 'kafkaPorts'>> {
-  return { kafkaPorts: await freePorts(nodes), kafkaSecret: join(home, KAFKA_SECRET_FILE), http: '0' }
+  return { kafkaPorts: await freePorts(nodes), passwordSecret: join(home, KAFKA_SECRET_FILE), http: '0' }
 }
 
 /** Starts the unpacked nodes. */

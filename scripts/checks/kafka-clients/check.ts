@@ -15,7 +15,7 @@ import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import type { PromiseWithChild } from 'node:child_process'
 import { toText } from '../../../src/chain/index.js'
-import { makePassword } from '../../../src/features/kafka/users/signed-password.js'
+import { makePassword } from '../../../src/features/logins/signed-password.js'
 import { freePorts } from '../../../src/node/start/free-ports.js'
 import { makeKey, signerOf } from '../../../src/transport/keys.js'
 import { LocalCluster } from '../../../test/cluster/local-cluster.js'
@@ -132,7 +132,7 @@ await shell(
    ! which keytool || keytool -importcert -noprompt -file cert.pem -keystore trust.p12 -storepass changeit`
 )
 await symlink(join(ROOT, 'node_modules'), join(folder, 'node_modules'))
-const cluster = await LocalCluster.start(NODES, { kafkaPorts: ports, kafkaCertificate: certificate, closed: true })
+const cluster = await LocalCluster.start(NODES, { kafkaPorts: ports, tlsCertificate: certificate, closed: true })
 const results: Array<Readonly<Record<'client' | 'version' | 'result', string>>> = []
 try {
   const operator = await cluster.operator()

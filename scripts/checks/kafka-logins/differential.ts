@@ -33,9 +33,9 @@ async function runScenarios (args: readonly string[], env: NodeJS.ProcessEnv = {
   return (await once(running, 'close') as [number | null])[0] ?? 1
 }
 
-async function compare (kafkaOauth: OauthOptions, args: readonly string[]): Promise<number> {
+async function compare (oauth: OauthOptions, args: readonly string[]): Promise<number> {
   const kafkaPorts = await freePorts(1)
-  const cluster = await LocalCluster.start(1, { ...options, kafkaOauth, kafkaPorts, closed: true })
+  const cluster = await LocalCluster.start(1, { ...options, oauth, kafkaPorts, closed: true })
   try {
     const { users, access } = await cluster.operator()
     await users.set('admin', { password: 'secret' })
@@ -58,7 +58,7 @@ async function record ({ issuer, audience, jwks }: OauthOptions): Promise<number
     string
   ]
   const keystore = join(folder, 'keystore.pem')
-  const { cert, key } = options.kafkaCertificate!
+  const { cert, key } = options.tlsCertificate!
   const security = 'org.apache.kafka.common.security'
   const mechanisms = ['sasl_plaintext', 'sasl_ssl'].flatMap(listener =>
     [

@@ -197,8 +197,8 @@ await writeFile(
   'security.protocol=SASL_SSL\nssl.ca.location=ca.pem\nssl.endpoint.identification.algorithm=none\nsasl.mechanism=SCRAM-SHA-512\nsasl.username=billing\nsasl.password=billing-secret\n'
 )
 const provider = await startProvider()
-const kafkaOauth = { issuer, audience: 'kafka', jwks: `${issuer}/jwks` }
-const cluster = await LocalCluster.start(3, { ...options, kafkaClientName: 'cn', kafkaOauth, kafkaPorts, closed: true })
+const oauth = { issuer, audience: 'kafka', jwks: `${issuer}/jwks` }
+const cluster = await LocalCluster.start(3, { ...options, tlsClientName: 'cn', oauth, kafkaPorts, closed: true })
 try {
   await tell()
   process.stdout.write('\nRIGHT: every output was as expected\n')

@@ -1,11 +1,11 @@
 import { openStore } from '../../features/archive/store/open-store.js'
-import { passwords } from '../../features/passwords/feature.js'
-import { readSecret } from '../../features/passwords/password-vault.js'
+import { passwords } from '../../features/logins/password-feature.js'
+import { readSecret } from '../../features/logins/password-vault.js'
 import { checkNodeOptions, startNode } from '../../node/node.js'
 import { nodeFeatures } from './features.js'
 import { Client } from '../client.js'
 import type { CellRole } from '../../node/cells/cell-role.js'
-import type { NodeOptions } from '../../node/start/options.js'
+import type { FormerNodeOptions, NodeOptions } from '../../node/start/options.js'
 import type { RunningNode } from '../../node/node.js'
 
 /** A node that runs in this process. */
@@ -19,18 +19,18 @@ export interface Node extends RunningNode<Client> {}
  * several cells, which only `catenary node` can run
  * @throws {DirectoryLockedError} if another process uses the directory
  */
-export async function createNode (options: NodeOptions): Promise<Node> {
+export async function createNode (options: NodeOptions & FormerNodeOptions): Promise<Node> {
   return await createCell(options, undefined)
 }
 
 /** Starts one cell of a node. Without a role, that is the node's only cell. @internal */
 export async function createCell (options: NodeOptions, role: CellRole | undefined): Promise<Node> {
   const checked = checkNodeOptions(options)
-  const { archive, data, kafka = [], kafkaSecret, console } = checked
+  const { archive, data, kafka = [], passwordSecret, console } = checked
   const archiveStore = archive == null ? undefined : openStore(archive, { dataDir: data })
 
   return await startNode(checked, Client, async announced => {
-    const secret = kafkaSecret == null ? undefined : await readSecret(kafkaSecret)
+    const secret = passwordSecret == null ? undefined : await readSecret(passwordSecret)
     const features = [...nodeFeatures(archiveStore), passwords(secret)]
     // The console and the Kafka gateway are loaded only if they are used, which shortens the node's start.
     if (console != null) {
@@ -38,8 +38,10 @@ export async function createCell (options: NodeOptions, role: CellRole | undefin
       features.push(webConsole(console, checked))
     }
     if (kafka.length > 0) {
+      const { logins } = await import('../../features/logins/feature.js')
       const { kafka: gateway } = await import('../../features/kafka/feature.js')
-      features.push(gateway(checked, announced, secret, role?.cells))
+      const users = logins(checked, secret)
+      features.push(users, gateway(checked, announced, users, role?.cells))
     }
 
     return features

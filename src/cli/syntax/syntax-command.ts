@@ -115,8 +115,10 @@ export class SyntaxCommand<T = object> extends Command {
         add(new Option(`--${name}`, describeSpec(spec)))
         add(new Option(`--no-${name}`, `the opposite of --${name}`).hideHelp(spec.default === false))
       } else {
-        const option = new Option(`--${name} <${spec.value ?? 'value'}>`, describeSpec(spec))
-        add(option.argParser((text, before?: string[]) => [...before ?? [], text]))
+        add(optionWithValue(name, spec))
+      }
+      if (spec.formerly != null) {
+        add(optionWithValue(spec.formerly.name, spec).hideHelp())
       }
     }
   }
@@ -136,7 +138,8 @@ export class SyntaxCommand<T = object> extends Command {
       values[camelCase(name)] = named(`<${name}>`, () => chosen(spec, given)) ?? spec.default
     }
     for (const [name, spec] of syntax.flags) {
-      values[camelCase(name)] = valueOf(name, spec, this.#given(camelCase(name)), words, env)
+      const names = spec.formerly == null ? [name] : [name, spec.formerly.name]
+      values[camelCase(name)] = valueOf(name, spec, names.flatMap(one => this.#given(camelCase(one))), words, env)
     }
 
     const isSet = (name: string): boolean => values[camelCase(name)] !== undefined
@@ -146,9 +149,9 @@ export class SyntaxCommand<T = object> extends Command {
       const subject = names.length === 1 ? `${names[0]} is` : `${names.slice(0, -1).join(', ')} and ${names.at(-1)} are`
       throw new UsageError(`${subject} missing: ${this.synopsis}`)
     }
-    for (const [name, other] of syntax.required) {
-      if (isSet(name) && !isSet(other)) {
-        throw new UsageError(`--${name} requires --${other}`)
+    for (const [name, others] of syntax.required) {
+      if (isSet(name) && !others.some(isSet)) {
+        throw new UsageError(`--${name} requires --${others.join(' or --')}`)
       }
     }
 
@@ -193,6 +196,11 @@ export class SyntaxCommand<T = object> extends Command {
   }
 }
 
+function optionWithValue (name: string, spec: OptionSpec): Option {
+  return new Option(`--${name} <${spec.value ?? 'value'}>`, describeSpec(spec))
+    .argParser((text, before?: string[]) => [...before ?? [], text])
+}
+
 export function camelCase (name: string): string {
   return name.replaceAll(/-(.)/g, (_, letter: string) => letter.toUpperCase())
 }
@@ -219,9 +227,10 @@ function valueOf (
   words: readonly string[],
   env: Environment
 ): unknown {
-  const inVariable = spec.variable == null ? '' : env[spec.variable]?.trim() ?? ''
-  if (given.length === 0 && inVariable !== '') {
-    return named(spec.variable!, () =>
+  const variable = [spec.variable, spec.formerly?.variable].find(one => one != null && Boolean(env[one]?.trim()))
+  if (given.length === 0 && variable != null) {
+    const inVariable = env[variable]!.trim()
+    return named(variable, () =>
       spec.type === 'boolean'
         ? parseBoolean(inVariable)
         : converted(spec, spec.array === true ? inVariable.split(LIST_SEPARATOR).filter(Boolean) : inVariable))

@@ -20,6 +20,8 @@ export interface OptionSpec extends ArgumentSpec {
   readonly defaultDescription?: string
   /** The environment variable that is used if the option isn't given. */
   readonly variable?: string
+  /** An earlier name of an option with a value, and its variable. They still work, but the help omits them. */
+  readonly formerly?: { readonly name: string, readonly variable: string } | undefined
   /**
    * Converts the text, or all texts of a repeated option.
    *
@@ -52,8 +54,8 @@ export class Syntax<T = object> {
   readonly flags = new Map<string, OptionSpec>()
   /** The options that can't be combined with an option, by its name. */
   readonly conflicting = new Map<string, readonly string[]>()
-  /** Pairs of an option and one that it requires. */
-  readonly required: Array<readonly [string, string]> = []
+  /** Pairs of an option and the options of which it requires one. */
+  readonly required: Array<readonly [string, readonly string[]]> = []
   readonly examples: Array<{ readonly line: string, readonly about?: string }> = []
 
   positional<Name extends string, const Spec extends ArgumentSpec> (
@@ -82,8 +84,8 @@ export class Syntax<T = object> {
     return this
   }
 
-  requires (name: string, other: string): this {
-    this.required.push([name, other])
+  requires (name: string, ...oneOf: string[]): this {
+    this.required.push([name, oneOf])
     return this
   }
 

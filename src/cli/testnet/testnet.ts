@@ -140,7 +140,7 @@ async function startClaimed (
     command: options.command?.(index),
     settings: [
       ...options.settings?.(index) ?? [],
-      ...options.hasUsers === true ? ['--kafka-secret', secret] : [],
+      ...options.hasUsers === true ? ['--password-secret', secret] : [],
       ...kafkaPorts.length === 0 ? [] : ['--kafka', `${kafkaPorts[index]}`]
     ]
   }))

@@ -67,7 +67,7 @@ export class ClusterUsers {
    * @throws {NotAllowedError} unless the caller is an admin of all streams, through a grant that doesn't expire and
    * isn't a grant to everyone
    * @throws {InvalidArgumentError} if there is nothing to set, or if a password is given and the node was started
-   * without `--kafka-secret`
+   * without `--password-secret`
    */
   async set (name: string, options: UserOptions): Promise<void> {
     const user = NAME.check(name, 'users.set: name')

@@ -17,7 +17,8 @@ import type { CoreClient } from '../../client/core-client.js'
 import type { CatalogActor, NamedStream } from '../../cluster/catalog.js'
 import type { CatalogWriter } from '../../cluster/catalog-writer.js'
 import type { Directory } from '../../directory/directory.js'
-import type { PasswordVault } from '../passwords/password-vault.js'
+import type { Authenticator } from '../logins/authenticator.js'
+import type { PasswordVault } from '../logins/password-vault.js'
 import type { CommittedPosition } from '../groups/rules/types.js'
 import type { CopyCensus } from '../../cluster/census/copy-census.js'
 import type { IdsRequest } from '../../node/stream-rules.js'
@@ -80,6 +81,7 @@ export interface GatewayRuntime {
     /** Counts a change of the catalog against a peer's quota. @throws {QuotaError} */
     count(peer: string, stream: NamedStream | undefined, name: string, bytes: number): void
   }
+  readonly authenticator: Authenticator
   readonly vault: PasswordVault
   readonly storage: Pick<Storage, 'capacityBytes' | 'roomBytes'>
   readonly shards: Pick<ShardManager, 'tail' | 'hasLockedEnd' | 'bytesOf'>

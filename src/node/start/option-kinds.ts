@@ -6,11 +6,13 @@ import type { OptionTable, Validator } from '../../base/options.js'
 export interface Flag {
   /** The name on the command line, without dashes. The variable's name is derived from it. */
   readonly flag: string
+  /** An earlier name, which still works, as does its variable. */
+  readonly formerly?: string
   readonly help: string
   /** Describes what applies without the option, if that is not a fixed value. */
   readonly otherwise?: string
-  /** The flags that must be given along with this one. */
-  readonly requires?: readonly string[]
+  /** The flags that must be given along with this one. Of an inner list, one flag is enough. */
+  readonly requires?: ReadonlyArray<string | readonly string[]>
 }
 
 interface Text {
@@ -65,7 +67,7 @@ export function flagsOf (
 }
 
 /** Returns the name of the environment variable that stands in for a flag. */
-export function variableOf ({ flag }: Flag): string {
+export function variableOf ({ flag }: Pick<Flag, 'flag'>): string {
   return `CATENARY_${flag.toUpperCase().replaceAll('-', '_')}`
 }
 

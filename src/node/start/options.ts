@@ -23,6 +23,30 @@ import type { EntriesFor, ValidatorsOf } from './option-kinds.js'
 
 const MIB = 1024 * 1024
 const SOURCE_LENGTH_MAX = 1024
+/** the flags of which one is needed for clients to log in */
+const GATEWAYS = ['kafka']
+
+/** The names that some options had while only Kafka's clients could log in. They still work. */
+export interface FormerNodeOptions {
+  /** @deprecated Use `tlsCertificate`. */
+  readonly kafkaCertificate?: CertificateFiles | undefined
+  /** @deprecated Use `passwordSecret`. */
+  readonly kafkaSecret?: string | undefined
+  /** @deprecated Use `tlsClientCa`. */
+  readonly kafkaClientCa?: string | undefined
+  /** @deprecated Use `tlsClientName`. */
+  readonly kafkaClientName?: 'subject' | 'cn' | undefined
+  /** @deprecated Use `oauth`. */
+  readonly kafkaOauth?: OauthOptions | undefined
+}
+
+export const PRESENT_NAMES: Readonly<Record<keyof FormerNodeOptions, keyof NodeOptions>> = {
+  kafkaCertificate: 'tlsCertificate',
+  kafkaSecret: 'passwordSecret',
+  kafkaClientCa: 'tlsClientCa',
+  kafkaClientName: 'tlsClientName',
+  kafkaOauth: 'oauth'
+}
 
 export interface NodeOptions {
   readonly cluster: ClusterFile
@@ -90,27 +114,32 @@ export interface NodeOptions {
    */
   readonly kafka?: readonly string[] | undefined
   /**
-   * PEM files of the certificate for Kafka clients that use TLS, and of its key; they are read again when they change
+   * PEM files of the certificate for Kafka and HTTP clients that use TLS, and of its key; they are read again when they change
    *
    * @default connections with TLS are rejected
    */
-  readonly kafkaCertificate?: CertificateFiles | undefined
+  readonly tlsCertificate?: CertificateFiles | undefined
   /**
    * file of a secret of at least 32 characters that all nodes share, which encrypts the passwords of users
    *
    * @default users have no passwords
    */
-  readonly kafkaSecret?: string | undefined
-  /** PEM file of the CAs whose certificates log Kafka clients in; it is read again when it changes @default none */
-  readonly kafkaClientCa?: string | undefined
+  readonly passwordSecret?: string | undefined
+  /** PEM file of the CAs whose certificates log clients in; it is read again when it changes @default none */
+  readonly tlsClientCa?: string | undefined
   /** the part of such a certificate that is the user's name: its subject, or only its CN @default 'subject' */
-  readonly kafkaClientName?: 'subject' | 'cn' | undefined
-  /** the SASL mechanisms that Kafka clients may log in with @default all that the other options make possible */
+  readonly tlsClientName?: 'subject' | 'cn' | undefined
+  /**
+   * The SASL mechanisms that Kafka clients may log in with. HTTP clients need PLAIN for a password, and OAUTHBEARER
+   * for a token.
+   *
+   * @default all that the other options make possible
+   */
   readonly kafkaMechanisms?: readonly KafkaMechanism[]
   /** whether connections of Kafka clients without TLS are refused, also on loopback @default false */
   readonly kafkaRequireTls?: boolean
-  /** the issuer whose tokens log Kafka clients in with OAUTHBEARER @default none */
-  readonly kafkaOauth?: OauthOptions | undefined
+  /** the issuer whose bearer tokens log Kafka and HTTP clients in @default none */
+  readonly oauth?: OauthOptions | undefined
   /**
    * `[host:]port` that serves the web console; without a host only on loopback. Its page shows what an operator grants
    * to the browser's key
@@ -316,33 +345,38 @@ export const NODE_OPTIONS = {
     help:
       'address that serves Kafka clients: PORT for loopback, or HOST:PORT; after =, the HOST:PORT at which clients reach it, if that differs'
   }),
-  kafkaCertificate: section<CertificateFiles>({
+  tlsCertificate: section<CertificateFiles>({
     cert: single(path.needed, {
-      flag: 'kafka-cert',
+      flag: 'tls-cert',
+      formerly: 'kafka-cert',
       value: 'file',
-      help: 'PEM file of the certificate for Kafka clients that use TLS; replace it at any time',
-      requires: ['kafka-key', 'kafka']
+      help: 'PEM file of the certificate for Kafka and HTTP clients that use TLS; replace it at any time',
+      requires: ['tls-key', GATEWAYS]
     }),
     key: single(path.needed, {
-      flag: 'kafka-key',
+      flag: 'tls-key',
+      formerly: 'kafka-key',
       value: 'file',
-      help: 'PEM file of the private key of --kafka-cert',
-      requires: ['kafka-cert']
+      help: 'PEM file of the private key of --tls-cert',
+      requires: ['tls-cert']
     })
   }),
-  kafkaSecret: single(path, {
-    flag: 'kafka-secret',
+  passwordSecret: single(path, {
+    flag: 'password-secret',
+    formerly: 'kafka-secret',
     value: 'file',
     help: 'file of a secret shared by all nodes, which encrypts the passwords of users in the catalog'
   }),
-  kafkaClientCa: single(path, {
-    flag: 'kafka-client-ca',
+  tlsClientCa: single(path, {
+    flag: 'tls-client-ca',
+    formerly: 'kafka-client-ca',
     value: 'file',
-    help: 'PEM file of the CAs whose certificates log Kafka clients in; replace it at any time',
-    requires: ['kafka-cert']
+    help: 'PEM file of the CAs whose certificates log Kafka and HTTP clients in; replace it at any time',
+    requires: ['tls-cert']
   }),
-  kafkaClientName: choice(['subject', 'cn'], {
-    flag: 'kafka-client-name',
+  tlsClientName: choice(['subject', 'cn'], {
+    flag: 'tls-client-name',
+    formerly: 'kafka-client-name',
     help: "the part of a client's certificate that is its user name"
   }),
   kafkaMechanisms: notUndefined(
@@ -350,9 +384,10 @@ export const NODE_OPTIONS = {
     repeated(oneOf('PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512', 'OAUTHBEARER'), {
       flag: 'kafka-mechanism',
       value: 'name',
-      help: 'a mechanism that Kafka clients may log in with: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER',
+      help:
+        'a mechanism that clients may log in with: PLAIN, which includes the passwords of HTTP clients, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER',
       otherwise: 'all that the other options make possible',
-      requires: ['kafka']
+      requires: [GATEWAYS]
     })
   ),
   kafkaRequireTls: notUndefined(
@@ -363,31 +398,35 @@ export const NODE_OPTIONS = {
       default: false
     })
   ),
-  kafkaOauth: section<OauthOptions>({
+  oauth: section<OauthOptions>({
     issuer: single(text(SOURCE_LENGTH_MAX).needed, {
-      flag: 'kafka-oauth-issuer',
+      flag: 'oauth-issuer',
+      formerly: 'kafka-oauth-issuer',
       value: 'issuer',
-      help: 'the issuer whose tokens log Kafka clients in with OAUTHBEARER',
-      requires: ['kafka-oauth-audience', 'kafka-oauth-jwks', 'kafka']
+      help: 'the issuer whose bearer tokens log Kafka and HTTP clients in',
+      requires: ['oauth-audience', 'oauth-jwks', GATEWAYS]
     }),
     audience: single(text(SOURCE_LENGTH_MAX).needed, {
-      flag: 'kafka-oauth-audience',
+      flag: 'oauth-audience',
+      formerly: 'kafka-oauth-audience',
       value: 'audience',
       help: 'the audience that these tokens must have',
-      requires: ['kafka-oauth-issuer']
+      requires: ['oauth-issuer']
     }),
     jwks: single(webAddress.needed, {
-      flag: 'kafka-oauth-jwks',
+      flag: 'oauth-jwks',
+      formerly: 'kafka-oauth-jwks',
       value: 'url',
       help: "URL of the issuer's keys: with https, or with http on loopback",
-      requires: ['kafka-oauth-issuer']
+      requires: ['oauth-issuer']
     }),
     claim: single(text(SOURCE_LENGTH_MAX), {
-      flag: 'kafka-oauth-claim',
+      flag: 'oauth-claim',
+      formerly: 'kafka-oauth-claim',
       value: 'claim',
       help: "the claim of a token that has the user's name",
       otherwise: 'sub',
-      requires: ['kafka-oauth-issuer']
+      requires: ['oauth-issuer']
     })
   }),
   console: single(httpAddress, {

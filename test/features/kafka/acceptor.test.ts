@@ -9,14 +9,14 @@ import { promisify } from 'node:util'
 import { expect } from 'chai'
 import { unlessAborted } from '../../../src/base/abort.js'
 import { freePorts } from '../../../src/node/start/free-ports.js'
-import { Acceptor, UNOPENED_MAX } from '../../../src/features/kafka/server/acceptor.js'
+import { Acceptor, UNOPENED_MAX } from '../../../src/features/logins/server/acceptor.js'
 import { DamagingProxy } from '../../damaging-proxy.js'
 import { ManualClock } from '../../manual-clock.js'
 import { giveUpSignal } from '../../patience.js'
 import {} from '../../needs.js'
 import { needs } from '../../needs.js'
 import type { Socket } from 'node:net'
-import type { AcceptorOptions } from '../../../src/features/kafka/server/acceptor.js'
+import type { AcceptorOptions } from '../../../src/features/logins/server/acceptor.js'
 import type { CertificateFiles } from '../../../src/node/start/options.js'
 
 const HANDSHAKE_BEGUN = Buffer.of(22, 3, 1)
@@ -51,7 +51,8 @@ describe('a port for Kafka clients', () => {
   async function start (options: Partial<AcceptorOptions>): Promise<void> {
     port = (await freePorts(1))[0]!
     acceptor = new Acceptor({
-      listener: { host: '127.0.0.1', port, advertised: `127.0.0.1:${port}` },
+      clients: 'Kafka clients',
+      listener: { host: '127.0.0.1', port },
       certificate: undefined,
       onConnection: echo,
       clock,

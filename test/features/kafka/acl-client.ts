@@ -43,11 +43,11 @@ export interface ClusterWithUsers {
 
 /** Starts a cluster without permissions for everyone. @param folder - gets the nodes' secret */
 export async function startWithUsers (folder: string, options: LocalOptions = {}, size = 1): Promise<ClusterWithUsers> {
-  const kafkaSecret = join(folder, 'secret')
-  await writeFile(kafkaSecret, 'a secret of more than 32 characters')
+  const passwordSecret = join(folder, 'secret')
+  await writeFile(passwordSecret, 'a secret of more than 32 characters')
   const kafkaPorts = await freePorts(size)
   const port = kafkaPorts[0]!
-  const cluster = await LocalCluster.start(size, { ...options, kafkaSecret, kafkaPorts, closed: true })
+  const cluster = await LocalCluster.start(size, { ...options, passwordSecret, kafkaPorts, closed: true })
   const operator = await cluster.operator()
   await operator.users.set('admin', { password: PASSWORD })
   await operator.access.grant({ subject: 'User:admin', rights: ['operate'], streams: '*' })

@@ -13,7 +13,7 @@ import {
   versionsOf
 } from '../../../src/features/kafka/server/connection.js'
 import { BUDGET_BYTES, REQUEST_COST_BYTES, RequestBudget } from '../../../src/features/kafka/server/request-budget.js'
-import { RequestMemory } from '../../../src/features/kafka/server/request-memory.js'
+import { RequestMemory } from '../../../src/features/logins/server/request-memory.js'
 import { eventually } from '../../cluster/eventually.js'
 import { ManualClock } from '../../manual-clock.js'
 import { Pressure } from '../../../src/base/pressure.js'

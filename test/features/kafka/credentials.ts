@@ -34,15 +34,15 @@ export async function certify (
 /** Creates a CA, the nodes' certificate and their secret, and returns the options for them. */
 export async function loginFiles (folder: string): Promise<{
   readonly ca: CertificateFiles,
-  readonly options: Pick<NodeOptions, 'kafkaCertificate' | 'kafkaClientCa' | 'kafkaSecret'>
+  readonly options: Pick<NodeOptions, 'tlsCertificate' | 'tlsClientCa' | 'passwordSecret'>
 }> {
   const ca = await certify(folder, 'ca', '/CN=Test CA')
-  const kafkaSecret = join(folder, 'secret')
-  await writeFile(kafkaSecret, randomBytes(32).toString('hex'))
+  const passwordSecret = join(folder, 'secret')
+  await writeFile(passwordSecret, randomBytes(32).toString('hex'))
 
   return {
     ca,
-    options: { kafkaCertificate: await certify(folder, 'node', '/CN=node', ca), kafkaClientCa: ca.cert, kafkaSecret }
+    options: { tlsCertificate: await certify(folder, 'node', '/CN=node', ca), tlsClientCa: ca.cert, passwordSecret }
   }
 }
 

@@ -21,6 +21,7 @@ import { memoryLog } from '../../actors/fixtures.js'
 import { ManualClock } from '../../manual-clock.js'
 import { someId } from '../../protocols/world.js'
 import { askHandler } from './ask.js'
+import { Authenticator } from '../../../src/features/logins/authenticator.js'
 import { parseListener } from '../../../src/node/start/listener.js'
 import { systemClock } from '../../../src/base/clock.js'
 import { Pressure } from '../../../src/base/pressure.js'
@@ -285,7 +286,10 @@ describe('the Kafka gateway', () => {
 
   it('closes the oldest connection without permissions when there are too many', async () => {
     const [port] = await freePorts(1)
-    const gateway = new KafkaGateway(runtime, { listeners: [parseListener(`127.0.0.1:${port}`, undefined)] })
+    const gateway = new KafkaGateway(
+      { ...runtime, authenticator: new Authenticator(runtime) },
+      { listeners: [parseListener(`127.0.0.1:${port}`, undefined)] }
+    )
     const clients: Socket[] = []
     const expectAnswer = async (client: Socket): Promise<void> => {
       client.write(API_VERSIONS)

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { signerOfSeed } from '../../../src/client/seed-signer.js'
-import { checkPassword, makePassword, PASSWORD_MS_MAX } from '../../../src/features/kafka/users/signed-password.js'
+import { checkPassword, makePassword, PASSWORD_MS_MAX } from '../../../src/features/logins/signed-password.js'
 import { verifySignature as verify } from '../../../src/transport/signatures.js'
 import { someId } from '../../protocols/world.js'
 

@@ -10,13 +10,14 @@ import { Events } from '../../../src/base/events.js'
 import { NO_METER } from '../../../src/base/meter.js'
 import { signerOfSeed } from '../../../src/client/seed-signer.js'
 import { passwordKey } from '../../../src/cluster/state/users.js'
-import { readCertificate } from '../../../src/features/kafka/server/certificate-files.js'
+import { readCertificate } from '../../../src/features/logins/server/certificate-files.js'
 import { Logins } from '../../../src/features/kafka/users/logins.js'
-import { GUESSES_BURST, GUESSES_PER_SECOND, WRONG_PASSWORD_MS } from '../../../src/features/kafka/users/guess-limit.js'
-import { makePassword } from '../../../src/features/kafka/users/signed-password.js'
-import { keysUrlOf } from '../../../src/features/kafka/users/tokens.js'
-import { PasswordVault, readSecret } from '../../../src/features/passwords/password-vault.js'
+import { GUESSES_BURST, GUESSES_PER_SECOND, WRONG_PASSWORD_MS } from '../../../src/features/logins/guess-limit.js'
+import { makePassword } from '../../../src/features/logins/signed-password.js'
+import { keysUrlOf } from '../../../src/features/logins/tokens.js'
+import { PasswordVault, readSecret } from '../../../src/features/logins/password-vault.js'
 import { verifySignature as verify } from '../../../src/transport/signatures.js'
+import { Authenticator } from '../../../src/features/logins/authenticator.js'
 import { memoryLog } from '../../actors/fixtures.js'
 import { failureOf } from '../../cluster/eventually.js'
 import { ManualClock } from '../../manual-clock.js'
@@ -38,10 +39,10 @@ describe('the logins of Kafka clients', () => {
   let logins: Logins
 
   async function vaultOf (secret: string): Promise<PasswordVault> {
-    const kafkaSecret = join(folder, 'secret')
-    await writeFile(kafkaSecret, secret)
+    const passwordSecret = join(folder, 'secret')
+    await writeFile(passwordSecret, secret)
 
-    return new PasswordVault(await readSecret(kafkaSecret), systemClock)
+    return new PasswordVault(await readSecret(passwordSecret), systemClock)
   }
   function store (user: string, password: string, by = vault): UserPassword {
     const stored = by.encrypt({ ...salted(user, password), user })
@@ -109,7 +110,8 @@ describe('the logins of Kafka clients', () => {
       catalog: { users: { passwords } },
       catalogStream: { recheck, catchUp: recheck }
     }
-    logins = new Logins(runtime as unknown as GatewayRuntime, { oauth: OAUTH })
+    const authenticator = new Authenticator(runtime as unknown as GatewayRuntime, { oauth: OAUTH })
+    logins = new Logins({ ...runtime, authenticator } as unknown as GatewayRuntime)
     store('billing', 'right')
   })
   afterEach(async () => {
@@ -209,7 +211,7 @@ describe('the logins of Kafka clients', () => {
   it('refuse a short secret, an empty file of CAs, and keys over plain HTTP', async () => {
     expect(await failureOf(vaultOf(' \n'))).to.be.instanceOf(InvalidArgumentError)
     expect((await failureOf(readCertificate({ cert: 'a', key: 'b' }, join(folder, 'secret')))).message).to.contain(
-      'as the CA of Kafka clients'
+      'as the CA of clients'
     )
     expect(() => keysUrlOf({ ...OAUTH, jwks: 'http://issuer.example/keys' })).to.throw(InvalidArgumentError)
   })

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { RequestMemory, RESERVED_BYTES_PER_PEER } from '../../../src/features/kafka/server/request-memory.js'
+import { RequestMemory, RESERVED_BYTES_PER_PEER } from '../../../src/features/logins/server/request-memory.js'
 
 const MIB = 1024 * 1024
 

@@ -14,6 +14,7 @@ import { TopicAdmin } from '../../../src/features/kafka/admin/topic-admin.js'
 import { Staging } from '../../../src/features/kafka/transactions/staging.js'
 import { TransactionalProducers } from '../../../src/features/kafka/transactions/transactional-producers.js'
 import { gatewayFeature } from '../../../src/features/kafka/feature.js'
+import { LOGINS } from './sim-socket.js'
 import type { BatchProducer } from '../../../src/features/kafka/wire/batch.js'
 import type { GatewayRuntime } from '../../../src/features/kafka/runtime.js'
 import type { Api } from '../../../src/features/kafka/wire/schema.js'
@@ -34,7 +35,7 @@ export function gatewayOf (life: Life): Feature {
         GATEWAYS.set(life, gateway)
       }
     }
-  })
+  }, LOGINS)
 }
 
 export class SimGateway {

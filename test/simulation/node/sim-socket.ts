@@ -2,9 +2,10 @@
 import { Duplex } from 'node:stream'
 import { gatewayFeature } from '../../../src/features/kafka/feature.js'
 import { KafkaGateway } from '../../../src/features/kafka/gateway.js'
+import { logins } from '../../../src/features/logins/feature.js'
 import { parseListener } from '../../../src/node/start/listener.js'
 import type { Socket } from 'node:net'
-import type { Accepting, AcceptorOptions } from '../../../src/features/kafka/server/acceptor.js'
+import type { Accepting, AcceptorOptions } from '../../../src/features/logins/server/acceptor.js'
 import type { Feature } from '../../../src/node/feature.js'
 import type { SimHost } from './sim-network.js'
 import type { SimStream } from './sim-stream.js'
@@ -13,6 +14,9 @@ import type { Life } from './world.js'
 /** The simulated network has protocols instead of ports. */
 const KAFKA_PORT = '/tcp/9092'
 const LISTENER = parseListener('127.0.0.1:9092', undefined)
+
+/** the logins of all simulated gateways */
+export const LOGINS = logins()
 
 /** As much of a socket as the gateway and its clients use. `end` closes it in order, and `destroy` resets it. */
 class SimSocket extends Duplex {
@@ -103,7 +107,8 @@ export function gatewayWithSockets ({ host }: Life): Feature {
 
   return gatewayFeature(
     [LISTENER.advertised],
-    runtime => new KafkaGateway(runtime, { listeners: [LISTENER], createAcceptor })
+    runtime => new KafkaGateway(runtime, { listeners: [LISTENER], createAcceptor }),
+    LOGINS
   )
 }
 

@@ -1,5 +1,5 @@
 import { PARTITIONS_MAX } from '../../../chain/index.js'
-import { makePassword, PASSWORD_MS_MAX } from '../../../features/kafka/users/signed-password.js'
+import { makePassword, PASSWORD_MS_MAX } from '../../../features/logins/signed-password.js'
 import { loadKey, signerOf } from '../../../transport/keys.js'
 import { numberOption, untilOption } from '../../syntax/arguments.js'
 import { defineCommand } from '../../command.js'

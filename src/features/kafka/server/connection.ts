@@ -23,7 +23,7 @@ import type { Admission } from '../../../protocols/wire/admission.js'
 import type { ApiName, ApiOf, RequestOf, ResponseOf } from '../wire/apis.js'
 import type { RequestHeader } from '../wire/codec.js'
 import type { RequestBudget } from './request-budget.js'
-import type { RequestMemory } from './request-memory.js'
+import type { RequestMemory } from '../../logins/server/request-memory.js'
 import type { Handlers, Session } from '../session.js'
 
 /**

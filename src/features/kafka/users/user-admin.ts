@@ -105,7 +105,7 @@ export class UserAdmin {
       if (!vault.hasSecret) {
         throw new KafkaError(
           KAFKA.policyViolation,
-          'Passwords need a secret. Start all nodes with the same --kafka-secret FILE'
+          'Passwords need a secret. Start all nodes with the same --password-secret FILE'
         )
       }
       return vault.encrypt({ ...change, user })

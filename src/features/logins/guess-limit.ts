@@ -5,11 +5,11 @@
  * instance of a service, and doesn't delay the right password. A guesser needn't wait for answers, so the checks
  * themselves are limited too. Only that limit can delay the right password.
  */
-import { userId } from '../../../access/users.js'
-import { addressGroupOf } from '../../../base/address-group.js'
-import { RateLimiter } from '../../../base/rate-limiter.js'
-import type { Clock } from '../../../base/clock.js'
-import type { Session } from '../session.js'
+import { userId } from '../../access/users.js'
+import { addressGroupOf } from '../../base/address-group.js'
+import { RateLimiter } from '../../base/rate-limiter.js'
+import type { Clock } from '../../base/clock.js'
+import type { LoginClient } from './identity.js'
 
 /** the shortest time that a login with a wrong password takes, and the time between two such answers, in ms */
 export const WRONG_PASSWORD_MS = 1_000
@@ -42,7 +42,7 @@ export class GuessLimit {
    */
   async attempt<T> (
     name: string,
-    { host, leaving }: Pick<Session, 'host' | 'leaving'>,
+    { host, leaving }: LoginClient,
     check: () => Promise<T | undefined>
   ): Promise<T | undefined> {
     const key = `${userId(name)} ${addressGroupOf(host)}`

@@ -12,7 +12,7 @@ import type { Socket } from 'node:net'
 import type { Server as TlsServer, TLSSocket } from 'node:tls'
 import type { Clock } from '../../../base/clock.js'
 import type { Logger } from '../../../base/log.js'
-import type { Listener } from '../../../node/start/listener.js'
+import type { HttpAddress } from '../../../observe/http-address.js'
 import type { CertificateFiles } from '../../../node/start/options.js'
 import type { GatewayCertificate } from './certificate-files.js'
 
@@ -22,13 +22,16 @@ const OPENING_MS = 10_000
 export const UNOPENED_MAX = 512
 const RELOAD_MS = 60_000
 /**
- * The first byte of a TLS handshake. A Kafka request begins with its length, whose first byte is always smaller, so the
- * two can't be confused.
+ * The first byte of a TLS handshake. A Kafka request begins with its length, whose first byte is always smaller, and an
+ * HTTP request begins with a letter. So they can't be confused with a handshake.
  */
 const HANDSHAKE = 22
 
 export interface AcceptorOptions {
-  readonly listener: Listener
+  /** names the clients in errors and in the log, such as `Kafka clients` */
+  readonly clients: string
+  /** Without a host, the acceptor listens on all addresses. */
+  readonly listener: HttpAddress
   readonly certificate: CertificateFiles | undefined
   /** the file with the CAs that issue client certificates @default clients aren't asked for a certificate */
   readonly clientCa?: string | undefined
@@ -51,7 +54,7 @@ export interface AcceptorOptions {
   readonly log: Logger
 }
 
-/** The methods of an acceptor that the gateway uses. */
+/** The methods of an acceptor that a gateway uses. */
 export type Accepting = Pick<Acceptor, 'start' | 'close' | 'stop'>
 
 export class Acceptor {
@@ -101,7 +104,7 @@ export class Acceptor {
 
   /** @throws {InvalidArgumentError} if the acceptor can't listen on its address, or can't use the certificate */
   async start (): Promise<void> {
-    const { listener: { host, port }, certificate, clientCa, clock, log } = this.#options
+    const { clients, listener: { host, port }, certificate, clientCa, clock, log } = this.#options
     if (certificate != null) {
       let present = await readCertificate(certificate, clientCa)
       this.#use(present)
@@ -120,7 +123,9 @@ export class Acceptor {
     await new Promise<void>((resolve, reject) => {
       this.#server.once('error', err => {
         reject(
-          new InvalidArgumentError(`Could not serve Kafka clients at ${host}:${port}: ${err.message}`, { cause: err })
+          new InvalidArgumentError(`Could not serve ${clients} at ${host ?? '*'}:${port}: ${err.message}`, {
+            cause: err
+          })
         )
       })
       this.#server.listen(port, host, resolve)
@@ -185,7 +190,7 @@ export class Acceptor {
   }
 
   #accept (socket: Socket): void {
-    const { certificate, requiresTls, onWithoutTls, onAccepted, log } = this.#options
+    const { clients, certificate, requiresTls, onWithoutTls, onAccepted, log } = this.#options
     const endpoint = endpointOf(socket)
     onAccepted?.()
     this.#sockets.add(socket)
@@ -214,7 +219,7 @@ export class Acceptor {
         this.#handshakes.set(endpoint, socket)
         this.#tls.emit('connection', socket)
       } else {
-        log('a Kafka client at %s uses TLS, for which this node has no certificate', socket.remoteAddress)
+        log('one of the %s, at %s, uses TLS, for which this node has no certificate', clients, socket.remoteAddress)
         socket.destroy()
       }
     })

@@ -3,10 +3,10 @@
  * The last keys stay valid for as long as downloads fail.
  */
 import { createRemoteJWKSet } from 'jose'
-import { BusyError } from '../../../base/errors.js'
+import { BusyError } from '../../base/errors.js'
 import type { JWTVerifyGetKey } from 'jose'
-import type { Clock } from '../../../base/clock.js'
-import type { Logger } from '../../../base/log.js'
+import type { Clock } from '../../base/clock.js'
+import type { Logger } from '../../base/log.js'
 
 /** how often the keys are downloaded, in ms. A key that the issuer has withdrawn is accepted for at most this long */
 export const RENEW_MS = 5 * 60_000

@@ -1,16 +1,16 @@
-/** Logins with OAUTHBEARER (RFC 7628), whose token is a JWT that the configured issuer has signed. */
+/** Checks bearer tokens, which are JWTs that the configured issuer has signed. */
 import { errors, jwtVerify } from 'jose'
-import { isUserName } from '../../../access/users.js'
-import { BusyError, InvalidArgumentError } from '../../../base/errors.js'
-import { isLoopback } from '../../../node/start/listener.js'
+import { isUserName } from '../../access/users.js'
+import { BusyError, InvalidArgumentError } from '../../base/errors.js'
+import { isLoopback } from '../../node/start/listener.js'
 import { IssuerKeys } from './issuer-keys.js'
-import { checkAuthorizationId, decodeName, identityOf, LoginError } from './mechanism.js'
+import { identityOf } from './identity.js'
 import { PASSWORD_MS_MAX } from './signed-password.js'
 import type { JWTPayload } from 'jose'
-import type { Clock } from '../../../base/clock.js'
-import type { Logger } from '../../../base/log.js'
-import type { OauthOptions } from '../../../node/start/options.js'
-import type { Exchange } from './mechanism.js'
+import type { Clock } from '../../base/clock.js'
+import type { Logger } from '../../base/log.js'
+import type { OauthOptions } from '../../node/start/options.js'
+import type { Identity } from './identity.js'
 
 /**
  * The accepted algorithms, which are all asymmetric. With a symmetric algorithm, anybody who knows the published key
@@ -19,7 +19,6 @@ import type { Exchange } from './mechanism.js'
 const ALGORITHMS = [...['RS', 'PS', 'ES'].flatMap(kind => [256, 384, 512].map(bits => kind + bits)), 'EdDSA', 'Ed25519']
 /** how far the token issuer's clock may differ from this node's clock, in seconds. Kafka allows the same */
 const SKEW_SECONDS = 30
-const SEPARATOR = '\u0001'
 
 /**
  * Returns the URL of the issuer's keys.
@@ -47,32 +46,12 @@ export class Tokens {
     this.#clock = clock
   }
 
-  exchange (): Exchange {
-    return async message => {
-      const [header = '', ...pairs] = message.toString('latin1').split(SEPARATOR)
-      const [isValid, id = ''] = /^n,(?:a=([^,]+))?,$/.exec(header) ?? []
-      const [, token] = /^auth=bearer +(\S+)$/i.exec(pairs.find(pair => pair.startsWith('auth=')) ?? '') ?? []
-      if (isValid == null || token == null) {
-        throw new LoginError('The message of OAUTHBEARER is invalid')
-      }
-      const verified = await this.#verify(token)
-      if (typeof verified === 'string') {
-        // RFC 7628 reports a failure as a challenge, which the client has to answer before it gets the error.
-        const error = new LoginError('{"status":"invalid_token"}', `invalid token: ${verified}`)
-        return { reply: error.message, next: async () => await Promise.reject(error) }
-      }
-      checkAuthorizationId(decodeName(id), verified.name)
-
-      return { identity: identityOf(verified.name, verified.lifetimeMs) }
-    }
-  }
-
   /**
    * Returns the user of a valid token, or the reason why the token is invalid.
    *
    * @throws {BusyError} if the issuer's keys are unavailable
    */
-  async #verify (token: string): Promise<{ readonly name: string, readonly lifetimeMs: number } | string> {
+  async check (token: string): Promise<Identity | string> {
     const { claim = 'sub' } = this.#options
     try {
       const { [claim]: name, exp = 0 } = await this.#claimsOf(token)
@@ -84,7 +63,9 @@ export class Tokens {
       if (lifetimeMs < 1) {
         return 'it has expired, or has no "exp"'
       }
-      return typeof name === 'string' && isUserName(name) ? { name, lifetimeMs } : `it has no name in "${claim}"`
+      return typeof name === 'string' && isUserName(name)
+        ? identityOf(name, lifetimeMs)
+        : `it has no name in "${claim}"`
     } catch (err) {
       if (err instanceof BusyError) {
         throw err

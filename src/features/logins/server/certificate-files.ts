@@ -1,4 +1,4 @@
-/** The certificate of the gateway, which is read again when its files change. */
+/** The certificate of the gateways, which is read again when its files change. */
 import { X509Certificate } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
 import { createSecureContext } from 'node:tls'
@@ -36,7 +36,7 @@ export async function readCertificate (
     return pair
   } catch (err) {
     throw new InvalidArgumentError(
-      `Could not use the certificate ${cert} with the key ${key} for Kafka clients: ${(err as Error).message}`,
+      `Could not use the certificate ${cert} with the key ${key}: ${(err as Error).message}`,
       { cause: err }
     )
   }
@@ -55,7 +55,7 @@ async function readClientCa (file: string): Promise<string> {
 
     return authorities.map(asTrusted).join('')
   } catch (err) {
-    throw new InvalidArgumentError(`Could not use ${file} as the CA of Kafka clients: ${(err as Error).message}`, {
+    throw new InvalidArgumentError(`Could not use ${file} as the CA of clients: ${(err as Error).message}`, {
       cause: err
     })
   }

@@ -142,7 +142,7 @@ export class PasswordVault {
   #derive (purpose: string): Buffer {
     if (this.#secret == null) {
       throw new InvalidArgumentError(
-        "This node can't store passwords. Start all nodes with the same --kafka-secret FILE"
+        "This node can't store passwords. Start all nodes with the same --password-secret FILE"
       )
     }
 

@@ -1,10 +1,10 @@
 /**
- * Passwords for Kafka clients: a peer's signature, which every node can verify. The nodes therefore store nothing. A
+ * Passwords for Kafka and HTTP clients: a peer's signature, which every node can verify. The nodes therefore store nothing. A
  * client that logs in with such a password has the current permissions of that peer.
  */
 import { toString as bytesToString } from 'uint8arrays/to-string'
-import { concat, fromBase64Url, fromText, idToHash, isPeerId } from '../../../chain/index.js'
-import type { Signer, StreamId, VerifySignature } from '../../../chain/index.js'
+import { concat, fromBase64Url, fromText, idToHash, isPeerId } from '../../chain/index.js'
+import type { Signer, StreamId, VerifySignature } from '../../chain/index.js'
 
 /** the longest time for which a password can be valid: a year */
 export const PASSWORD_MS_MAX = 366 * 24 * 60 * 60_000
@@ -14,7 +14,7 @@ const FORM = /^(\d{1,12})\.([\w-]{86})$/
 const SIGNATURE_BYTES = 64
 
 /**
- * Returns a password with which a Kafka client can log in as the signer. The user name is the signer's peer id.
+ * Returns a password with which a client can log in as the signer. The user name is the signer's peer id.
  *
  * @param untilMs - when the password expires, in ms since 1970
  */

@@ -7,12 +7,14 @@ import { deepStrictEqual, rejects, strictEqual } from 'node:assert'
 import portableCrc from 'crc-32/crc32c.js'
 import { addon } from '../../../src/base/addon.js'
 import { crc32c } from '../../../src/base/crc32c.js'
-import { PREFIX_WORDS } from '../../../src/chain/index.js'
+import { MalformedRecordError } from '../../../src/base/errors.js'
+import { checkRecord, encodeRecord, FrameBuilder, parseFrame, PREFIX_WORDS } from '../../../src/chain/index.js'
 import { nativeChain, nativePacks } from '../../../src/chain/native.js'
 import { pureChain } from '../../../src/chain/pure-chain.js'
 import { nativeBatches, parseBatch, toFramesEach, toFramesNatively } from '../../../src/features/kafka/wire/batch.js'
 import { decompressRecords } from '../../../src/features/kafka/wire/compression.js'
 import { KafkaError } from '../../../src/features/kafka/wire/errors.js'
+import { indexedNamesOf, indexPairsOf, pureIndexPairsOf } from '../../../src/features/tables/node/keys/index-pairs.js'
 import { randomInteger } from '../../../src/replication/random.js'
 import { finishIndex } from '../../../src/storage/segments/finish-index.js'
 import { nativeIndex } from '../../../src/storage/segments/native.js'
@@ -22,6 +24,7 @@ import { alone, compareTwins, FRAMES } from '../../../test/fuzz/twins.js'
 import { LIBRDKAFKA_BATCHES } from '../../../test/features/kafka/librdkafka-batches.js'
 import type { Content, Frame } from '../../../src/chain/index.js'
 import type { FrameChain } from '../../../src/chain/native.js'
+import type { NativeTerms } from '../../../src/features/tables/node/keys/index-pairs.js'
 import type { Random } from '../../../src/replication/random.js'
 
 const HASH_BYTES = 32
@@ -45,6 +48,18 @@ const index = nativeIndex
 const gzipBatch = parseBatch(Buffer.from(LIBRDKAFKA_BATCHES.gzip, 'hex'))
 const kafkaRecords = Buffer.from(decompressRecords(gzipBatch.codec, gzipBatch.records))
 const frameSamples = [...TARGETS.find(({ name }) => name === 'frames')!.samples, ...FRAMES.map(([, frames]) => frames)]
+const INDEXED_NAMES = indexedNamesOf({ indexedHeaders: ['type', 'tag'] })
+const recordSamples = [0, 1, 3, 12].map(count =>
+  encodeRecord({
+    key: count === 1 ? undefined : Buffer.from('ada'),
+    headers: Array.from({ length: count }, (_, at) => ({
+      name: ['tag', 'type', 'other'][at % 3]!,
+      value: Buffer.of(at)
+    })),
+    value: count === 3 ? undefined : Buffer.from('book'),
+    time: count === 0 ? 1_700_000_000_000 : undefined
+  })
+)
 
 const [seconds, firstSeed] = process.argv.slice(2).map(Number) as [number, number]
 const endsAtMs = performance.now() + seconds * 1000
@@ -69,6 +84,9 @@ async function compareAll (seed: number): Promise<string[]> {
   const kinds = nativePacks == null ? [] : compareTwins(seed)
   if (await compareChains(frame)) {
     kinds.push('chains')
+  }
+  if (compareTerms(frame, random)) {
+    kinds.push('indexed records')
   }
   nativeBatches?.toBatch(frame, seed % 2 === 0, Buffer.allocUnsafeSlow(frame.length))
   nativeBatches?.toBatches(frame, seed % 2 === 0, Buffer.allocUnsafeSlow(frame.length), new Uint32Array(2))
@@ -112,6 +130,30 @@ async function compareChains (frame: Buffer): Promise<boolean> {
     return twin.keys(frame, keys) ? keys : undefined
   }
   deepStrictEqual(keysOf(chain), keysOf(pureChain))
+
+  return true
+}
+
+/** Returns true if the records of a new frame are valid. The addon also gets `damaged`, which may be no frame at all. */
+function compareTerms (damaged: Buffer, random: Random): boolean {
+  const terms = addon.terms as NativeTerms
+  const records = [mutated(recordSamples, random), ...recordSamples].filter(({ length }) => length > 0)
+  const builder = new FrameBuilder()
+  records.forEach(record => builder.add(record))
+  const frame = parseFrame(alone(builder.finish().bytes))
+  for (const bytes of [damaged, frame.bytes]) {
+    terms.pairs(bytes, alone(INDEXED_NAMES.bytes), 0, new Uint32Array(randomInteger(random, 0, 64)))
+  }
+  try {
+    records.forEach(record => checkRecord(record))
+  } catch (err) {
+    if (!(err instanceof MalformedRecordError)) {
+      throw err
+    }
+    return false
+  }
+  const segment = { baseHeight: 0, settings: { name: 'shop' } }
+  deepStrictEqual(indexPairsOf([frame], segment, INDEXED_NAMES), pureIndexPairsOf([frame], segment, INDEXED_NAMES))
 
   return true
 }

@@ -399,13 +399,26 @@ export class World {
 
   async #erase (model: StreamModel, stream: Stream, share: number, loaded: Loaded): Promise<void> {
     const { live } = model
-    const token = live[Math.floor(share * (live.length - 1))]?.token
-    if (token != null) {
-      await loaded(async () => {
-        await stream.erase([token], { delayMs: 0 })
-        await this.#untilErased(stream, model.erase(token))
-      })
+    const chosen = live[Math.floor(share * (live.length - 1))]
+    if (chosen == null) {
+      return
     }
+    const { token } = chosen
+    const ofKey = live.filter(({ key }) => key === chosen.key)
+    const { isIndexed, isCompacted } = model.shape
+    // A load may write the key again first, so this refusal is only possible, and not certain.
+    const mayBeRefused = isIndexed && !isCompacted && ofKey.length > 1 && ofKey.at(-1) === chosen
+    await loaded(async () => {
+      try {
+        await stream.erase([token], { delayMs: 0 })
+      } catch (err) {
+        if (mayBeRefused && (err as Error).message.includes('its previous value would return')) {
+          return
+        }
+        throw err
+      }
+      await this.#untilErased(stream, model.erase(token))
+    })
   }
 
   async #eraseKey (model: StreamModel, stream: Stream, key: string): Promise<void> {

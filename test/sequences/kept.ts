@@ -188,5 +188,11 @@ export const KEPT: Readonly<Record<string, Sequence>> = {
       { op: 'erase', stream: 1, share: 0.3, busy: true },
       { op: 'restore', stream: 0, busy: true, archive: false }
     ]
+  },
+  "refuses to erase a key's latest record alone in a stream with indexed headers": {
+    seed: 393858,
+    nodes: 1,
+    partitions: [1, 1],
+    operations: [{ op: 'eraseWhere', key: 0 }, { op: 'erase', share: 1 }]
   }
 }

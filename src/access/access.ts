@@ -324,8 +324,8 @@ export class Access {
   }
 
   /** Returns true if an ACL denies a right to a peer or to the issuer of its credential, whatever their grants are. */
-  isDenied (peer: string, right: Right, asked: Asked = {}): boolean {
-    const client = this.#connected(peer)
+  isDenied (caller: Caller | string, right: Right, asked: Asked = {}): boolean {
+    const client = this.#connected(caller)
 
     return (this.#findDenial(client, right, asked) ?? this.#findIssuersDenial(client, right, asked)) != null
   }

@@ -24,7 +24,7 @@ export function recordRulesOf ({ compact, placedKeys, partition = 0, partitions 
  *
  * @throws {MalformedRecordError} naming the first block that isn't a valid record
  */
-export function checkRecordFrame (frame: Frame, { isCompacted, placement }: RecordRules): boolean {
+export function checkRecordFrame (frame: Frame, rules: RecordRules): boolean {
   let hasIds = false
   for (const cursor = new BlockCursor(frame); cursor.next();) {
     try {
@@ -36,22 +36,29 @@ export function checkRecordFrame (frame: Frame, { isCompacted, placement }: Reco
         ? new MalformedRecordError(`block ${cursor.index} of the frame: ${err.reason}`, err.at)
         : err
     }
-    if (isCompacted && keyRangeOfRecord(cursor.data) == null) {
-      throw new MalformedRecordError(
-        'it has no key, which a compacted stream requires. Give each record a key: on the command line, with --key-separator',
-        0
-      )
-    }
-    const home = placement && partitionOfRecord(cursor.data, placement.partitions)
-    if (home != null && home !== placement!.partition) {
-      throw new MalformedRecordError(
-        `its key belongs to partition ${home} of this table, not to ${
-          placement!.partition
-        }. Let the client choose the partition: with kcat and librdkafka, set partitioner=murmur2_random`,
-        0
-      )
+    if (rules.isCompacted || rules.placement != null) {
+      checkRecordKey(cursor.data, rules)
     }
   }
 
   return hasIds
+}
+
+/** @throws {MalformedRecordError} if a partition demands a key that a record lacks, or refuses the record's key */
+export function checkRecordKey (record: Uint8Array, { isCompacted, placement }: RecordRules): void {
+  if (isCompacted && keyRangeOfRecord(record) == null) {
+    throw new MalformedRecordError(
+      'it has no key, which a compacted stream requires. Give each record a key: on the command line, with --key-separator',
+      0
+    )
+  }
+  const home = placement && partitionOfRecord(record, placement.partitions)
+  if (home != null && home !== placement!.partition) {
+    throw new MalformedRecordError(
+      `its key belongs to partition ${home} of this table, not to ${
+        placement!.partition
+      }. Let the client choose the partition: with kcat and librdkafka, set partitioner=murmur2_random`,
+      0
+    )
+  }
 }

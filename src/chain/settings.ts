@@ -3,6 +3,7 @@ import { InvalidDescriptorError } from '../base/errors.js'
 import { bytesEqual } from './bytes.js'
 import { FRAME_BYTES_MAX, FRAME_HEADER_BYTES, LARGE_BLOCK_BYTES_MAX } from './frame.js'
 import { isPeerId } from './ids.js'
+import { isMediaType, MEDIA_TYPE_WORDS } from './media-type.js'
 import { Settings } from './pb/descriptor.pb.js'
 import {
   INDEXED_HEADER_LENGTH_MAX,
@@ -212,6 +213,9 @@ export function checkSettings (settings: Settings): void {
   }
   if (settings.requireSignatures === true && settings.content !== 'records') {
     throw new InvalidDescriptorError('requireSignatures needs content records, because a signature is a header')
+  }
+  if (settings.mediaType != null && !isMediaType(settings.mediaType)) {
+    throw new InvalidDescriptorError(`mediaType ${JSON.stringify(settings.mediaType)} is not ${MEDIA_TYPE_WORDS}`)
   }
   if (settings.idWindowMs != null) {
     checkRange('id window', settings.idWindowMs, ID_WINDOW_MS_MIN, ID_WINDOW_MS_MAX)

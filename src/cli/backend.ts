@@ -19,6 +19,8 @@ export interface TestnetArguments {
   readonly kafka: boolean
   /** changes the cluster's defaults for topics */
   readonly kafkaDefaults?: KafkaDefaultsOptions
+  /** the origins whose pages may use the HTTP API */
+  readonly httpApiOrigins?: readonly string[]
 }
 
 /** The operations that a command line runs on. */

@@ -1,5 +1,6 @@
 /** Compares the settings that a caller wants with those of an existing stream. */
 import { idWindowMsOf, partitionCountOf } from '../chain/index.js'
+import { JSON_TYPE } from '../chain/media-type.js'
 import type { Settings } from '../chain/index.js'
 import type { StreamSettings } from './stream-settings.js'
 
@@ -47,6 +48,7 @@ function comparable (settings: Settings): Record<string, string> {
     'compact.tombstoneMs': compact?.tombstoneMs ?? 'not set',
     idWindowMs: idWindowMsOf(settings),
     requireSignatures: settings.requireSignatures === true,
+    mediaType: settings.mediaType ?? JSON_TYPE,
     erasable: settings.erasable === true,
     retention: limits.length === 0 ? 'unlimited' : `{ ${limits.map(limit => limit.join(': ')).join(', ')} }`,
     writers: listed(writers),

@@ -23,6 +23,7 @@ import {
 import { InvalidArgumentError } from '../base/errors.js'
 import { custom, flag, group, listOf, oneOf, Options, whole } from '../base/options.js'
 import { peersOrAll } from './validators.js'
+import { isMediaType, JSON_TYPE, MEDIA_TYPE_WORDS } from '../chain/media-type.js'
 import type { OptionTable } from '../base/options.js'
 import type { Compact, Compression, Content, Settings } from '../chain/index.js'
 import type { SettingsChange } from '../protocols/admin/service.js'
@@ -96,6 +97,12 @@ export interface StreamSettings {
    * @default false
    */
   readonly requireSignatures?: boolean
+  /**
+   * The media type with which HTTP clients write and read the values, such as `text/plain`. Only the HTTP API checks
+   * it, and it can't be changed later. Other types than the default need level 3.
+   * @default 'application/json'
+   */
+  readonly mediaType?: string | undefined
   /** whether the data of individual blocks may be erased later. A change applies to new segments only @default true */
   readonly erasable?: boolean | undefined
   /** peer ids that may append, or `*` for everyone, in addition to admins and grants @default none */
@@ -125,7 +132,7 @@ export interface CompactOptions {
 }
 
 /** The settings that can change during a stream's life. */
-export type ChangeableSettings = Omit<StreamSettings, 'content' | 'idWindowMs' | 'requireSignatures'>
+export type ChangeableSettings = Omit<StreamSettings, 'content' | 'idWindowMs' | 'mediaType' | 'requireSignatures'>
 
 /**
  * How much of a stream is kept. A segment is deleted when none of the given limits requires it. Without any limit,
@@ -196,6 +203,7 @@ export const STREAM_SETTINGS = new Options(
     erasable: flag.or(true),
     content: oneOf('bytes', 'records'),
     idWindowMs: whole(ID_WINDOW_MS_MIN, ID_WINDOW_MS_MAX),
+    mediaType: custom<string>(MEDIA_TYPE_WORDS, isMediaType),
     requireSignatures: flag.notUndefined('accept records without a signature'),
     writers: peersOrAll.or([]).notUndefined("let the cluster's permissions decide"),
     readers: peersOrAll.or([]).notUndefined("let the cluster's permissions decide"),
@@ -223,6 +231,7 @@ export function resolveSettings (
     blockBytesMax,
     idWindowMs,
     requireSignatures = false,
+    mediaType = JSON_TYPE,
     compression = 'producer',
     compact: compacting = false,
     indexedHeaders = [],
@@ -254,6 +263,7 @@ export function resolveSettings (
     ...blockBytesMax == null ? {} : { blockBytesMax },
     ...idWindowMs == null ? {} : { idWindowMs },
     ...requireSignatures ? { requireSignatures } : {},
+    ...mediaType === JSON_TYPE ? {} : { mediaType },
     ...compression === 'producer' ? {} : { compression },
     ...keyIndex ? { keyIndex } : {},
     ...placedKeys ? { placedKeys } : {},

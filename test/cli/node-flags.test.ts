@@ -10,7 +10,7 @@ import type { Flag, Notation } from '../../src/node/start/option-kinds.js'
 
 const FLAGS = flagsOf(COMMAND_OPTIONS)
 /** Each option that takes text accepts one of these. */
-const TEXTS = ['3', 'some', '/ip4/10.0.0.1/tcp/4001', 'https://example.com', somePeer(1), 'PLAIN']
+const TEXTS = ['3', 'some', '/ip4/10.0.0.1/tcp/4001', 'https://example.com', somePeer(1), 'PLAIN', '10.0.0.0/8']
 /** The options that others need, besides those that they declare. */
 const ALSO_NEEDED: Readonly<Record<string, readonly string[]>> = { zone: ['init'], operator: ['expect'] }
 

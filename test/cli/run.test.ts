@@ -735,7 +735,8 @@ describe('the command line', () => {
         console: false,
         archive: false,
         kafka: false,
-        kafkaDefaults: undefined
+        kafkaDefaults: undefined,
+        httpApiOrigins: undefined
       },
       {
         nodes: undefined,
@@ -745,7 +746,8 @@ describe('the command line', () => {
         console: false,
         archive: false,
         kafka: true,
-        kafkaDefaults: { partitions: 6, autoCreateTopics: false }
+        kafkaDefaults: { partitions: 6, autoCreateTopics: false },
+        httpApiOrigins: undefined
       },
       { folder: 'dir', nodes: 4, hosts: undefined, port: undefined, zones: undefined },
       {

@@ -26,6 +26,9 @@ export type LocalOptions =
       | 'firstPeers'
       | 'gossip'
       | 'http'
+      | 'httpApiHosts'
+      | 'httpApiOrigins'
+      | 'httpApiProxies'
       | 'tlsCertificate'
       | 'tlsClientCa'
       | 'tlsClientName'
@@ -46,6 +49,8 @@ export type LocalOptions =
     readonly zone?: (index: number) => string,
     /** port of 127.0.0.1 at which each node serves Kafka clients @default none */
     readonly kafkaPorts?: readonly number[],
+    /** port of 127.0.0.1 at which each node serves the HTTP API @default none */
+    readonly httpPorts?: readonly number[],
     /** gives all nodes the folder `archive` in the cluster's directory @default false */
     readonly hasArchive?: boolean,
     /** only the operator has permissions @default all clients have all permissions */
@@ -126,7 +131,7 @@ export class LocalCluster extends Cluster<Node> {
   }
 
   async startNode (index: number, options: Partial<NodeOptions> = {}): Promise<Node> {
-    const { roomBytes, kafkaPorts, hasArchive, closed: _, zone: __, ...shared } = this.#options
+    const { roomBytes, kafkaPorts, httpPorts, hasArchive, closed: _, zone: __, ...shared } = this.#options
     const kafka = kafkaPorts == null ? undefined : [`${kafkaPorts[index]}`]
     const onLog = options.onLog ?? shared.onLog
     const node = await createNode({
@@ -134,6 +139,7 @@ export class LocalCluster extends Cluster<Node> {
       data: this.data(index),
       roomBytes: roomBytes?.(index),
       kafka,
+      httpApi: httpPorts?.[index]?.toString(),
       archive: hasArchive === true ? join(this.dir, 'archive') : undefined,
       ...shared,
       ...options,

@@ -28,21 +28,21 @@ const HARMLESS: Record<string, string> = {
     graceMs group.from ifExists joinKey keepAll lowerEpochs newDirectory open operators founders recoveries recoveryKeys
     recoverStream.recoveryKey recoverStream.keep takeOver trust trustKeys uses count verify.from tombstone reserve
     poll.limit longPoll.limit fetchBatch.limit limitBytes info.last tlsClientCa oauth consoleHosts
-    dropDeadLetters asEvents`,
+    dropDeadLetters asEvents httpApiHosts httpApiOrigins httpApiProxies`,
   'undefined is the usual way to leave a switch off':
     'crlf follow fresh inspect mixPartitions once proof provisional repeated repeatKeys sign',
   'an omitted setting keeps its value, or gets its default':
     `alter.admins alter.readers alter.writers archive archiveAfterMs autoCreateTopics blockBytesMax compact compression
     consumerByteRate content deadLetters durability erasable frameBytesMax idWindowMs iterations keepLocalMs keyIndex
     leaseMs maxDeliveries maxLagMs minLagMs order partitions password placedKeys producerByteRate replication retention
-    indexedHeaders segmentBytes sessionTimeoutMs tombstoneMs`,
+    indexedHeaders mediaType segmentBytes sessionTimeoutMs tombstoneMs`,
   'it only affects speed, time or the route':
     `ack ackTimeoutMs answerTimeoutMs archiveBytesPerSecond backoff bytesPerSecond clock concurrency deadlineMs dht
     drainMs encryption everyMs frameBytes fullEveryMs gossip inFlightBytes indexMemoryBytes keep lingerMs lostAfterMs
     maxHandleMs node partition pauseMaxMs repairBytesPerSecond repairDelayMs requestTimeoutMs scrubPeriodMs signal size
     timeoutMs trimDelayMs waitMs zone finish`,
   'it describes the caller or the node':
-    `announce connect.peers console consoleDashboard createdAt env etcd firstPeers http kafka tlsCertificate
+    `announce connect.peers console consoleDashboard createdAt env etcd firstPeers http httpApi kafka tlsCertificate
     tlsClientName passwordSecret keyFile listen privateKey roomBytes sources createNode.name
     foundCluster.name joinCluster.name startTogether.name startTestCluster.nodes`,
   'it adds to what is written or proven': 'headers reason receipt reference skip source timestamp traceHeaders'

@@ -73,6 +73,8 @@ export interface VirtualOptions extends Omit<VirtualNodeOptions, 'roomBytes'> {
   readonly closed?: boolean
   /** returns what serves Kafka clients on a node, such as `gatewayOf` @default nothing */
   readonly kafka?: World['kafka']
+  /** whether the nodes serve the HTTP API @default false */
+  readonly http?: boolean
   /**
    * the share of gossip that is lost @default 0, because gossipsub sends a lost message again while the nodes are
    * connected
@@ -94,9 +96,19 @@ class Machines extends CalmCluster {
   readonly #options: VirtualOptions
 
   constructor (time: VirtualTime, keys: SeededKeys, count: number, options: VirtualOptions) {
-    const { zone = () => '', closed, kafka, level, seed = time.seed } = options
+    const { zone = () => '', closed, kafka, http, level, seed = time.seed } = options
     const zones = Array.from({ length: count }, (_, index) => zone(index))
-    super(seed, count, { timeline: time.timeline, keys, zones, closed, kafka, level, moves: false, isStopped: true })
+    super(seed, count, {
+      timeline: time.timeline,
+      keys,
+      zones,
+      closed,
+      kafka,
+      http,
+      level,
+      moves: false,
+      isStopped: true
+    })
     this.time = time
     this.gossipLoss = options.gossipLoss ?? 0
     this.#options = options

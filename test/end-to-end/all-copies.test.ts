@@ -37,6 +37,8 @@ describe('erasing a record', () => {
   let cluster: LocalCluster
   let client: Client
   let orders: Stream
+  let httpPorts: number[]
+  let liveReader: Response | undefined
   let kafkaPorts: number[]
   let marked = 0
   let refunding: TransactionalClient | undefined
@@ -138,6 +140,13 @@ describe('erasing a record', () => {
     },
     'maps of files': { read: async () => await catenary('read orders --limit 1 --json') },
     "the Kafka gateway's cache": { read: readWithKafka },
+    "the HTTP API's recent pages": {
+      // A live reader stays until the end of the test, so that the node keeps following the stream.
+      copy: async () => {
+        liveReader = await fetch(`http://127.0.0.1:${httpPorts[0]}/v1/records/chat?offset=now&live=sse`)
+      },
+      read: async () => await (await fetch(`http://127.0.0.1:${httpPorts[0]}/v1/records/chat`)).text()
+    },
     'repair and quarantine': {
       copy: async () => {
         const [sealed] = (await filesWith(join(cluster.data(0), 'streams', orders.id), MARKER)).sort()
@@ -270,8 +279,10 @@ describe('erasing a record', () => {
 
   before(async () => {
     kafkaPorts = await freePorts(3)
+    httpPorts = await freePorts(3)
     cluster = await LocalCluster.start(3, {
       kafkaPorts,
+      httpPorts,
       hasArchive: true,
       onLog: ({ message }) => logged.push(message)
     })
@@ -286,6 +297,7 @@ describe('erasing a record', () => {
   })
   after(async () => {
     refunding?.close()
+    await liveReader?.body?.cancel()
     await cluster.stop()
   })
 

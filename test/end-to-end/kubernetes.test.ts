@@ -421,6 +421,27 @@ describe('the chart (where Helm is installed)', () => {
     expect(volumes.map(({ secret }: Fields) => secret?.secretName)).to.include.members(['users', 'ca'])
   })
 
+  it('serves the HTTP API, whose clients may log in through a proxy', () => {
+    const httpApi = {
+      enabled: true,
+      hosts: ['log.example'],
+      origins: ['https://app.example'],
+      proxies: ['10.0.0.0/24']
+    }
+    const manifests = manifestsOf({ httpApi, kafka: { usersSecretName: 'users' } }, 'orders')
+    const [container] = manifests.get('StatefulSet')!.spec['template'].spec.containers
+
+    expect(container.args).to.include.members([
+      '--http-api=*:4437',
+      '--http-api-host=orders-http',
+      '--http-api-host=log.example',
+      '--http-api-origin=https://app.example',
+      '--http-api-proxy=10.0.0.0/24',
+      '--kafka-secret=/kafka-users/secret'
+    ])
+    expect(manifests.get('NetworkPolicy')!.spec['ingress'][0].ports).to.deep.include({ port: 'http-api' })
+  })
+
   it('serves the web console, and opens it to browsers under its name', () => {
     const console = {
       enabled: true,

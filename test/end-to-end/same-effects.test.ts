@@ -12,6 +12,8 @@ import { creationOf, errorsIn, quotaChange, throwIfFailed } from '../features/ka
 import { batchOf } from '../features/kafka/raw-client.js'
 import { ShareFixture } from '../features/kafka/share-fixture.js'
 import { KafkaClient } from '../sequences/kafka-client.js'
+import { HttpClient, succeeded } from '../features/http-api/http-client.js'
+import type { RequestHeaders } from '../features/http-api/http-client.js'
 import type { OperationName } from '../../src/access/acls.js'
 import type { Client, Stream } from '../../src/api/surface.js'
 import type { ApiName } from '../../src/features/kafka/wire/apis.js'
@@ -41,6 +43,9 @@ interface Target {
   /** opened before the DENY was added, so that the nodes have to refuse each call */
   readonly stream: Stream
   readonly kafka: KafkaClient
+  readonly http: HttpClient
+  /** the token of the record */
+  readonly token: string
 }
 
 /** Tries to have an effect. Resolves with false if a permission is missing, and throws any other error. */
@@ -76,6 +81,17 @@ function kafka (api: ApiName, version: number, requestFor: (name: string) => obj
   }
 }
 
+function http (method: string, pathFor: (target: Target) => string, body?: string, headers?: RequestHeaders): Way {
+  return async target => {
+    const answer = await target.http.send(method, pathFor(target), body, headers)
+    if (answer.status === 403 || answer.status === 404) {
+      return false
+    }
+    succeeded(answer)
+    return true
+  }
+}
+
 function setConfig (config: string, value: string, api: ApiName = 'IncrementalAlterConfigs'): Way {
   return kafka(api, 1, name => ({
     resources: [{ resourceType: RESOURCE.topic, resourceName: name, configs: [{ name: config, value }] }]
@@ -94,6 +110,10 @@ const EFFECTS: Readonly<Record<string, Effect>> = {
     deniedBy: { topic: ['READ', 'DESCRIBE'] },
     ways: {
       poll: native(async ({ stream }) => await stream.poll()),
+      GET: http('GET', ({ name }) => `stream/${name}`),
+      'a long poll': http('GET', ({ name }) => `records/${name}?offset=-1&live=long-poll`),
+      'GET of a token': http('GET', ({ token }) => `record/${token}`),
+      'GET of a proof': http('GET', ({ token }) => `proof/${token}`),
       Fetch: kafka('Fetch', 11, topic => ({
         topics: [{ topic, partitions: [{ partition: 0, partitionMaxBytes: 1000 }] }]
       }))
@@ -106,6 +126,7 @@ const EFFECTS: Readonly<Record<string, Effect>> = {
       transaction: native(async ({ client, stream }) =>
         await client.transaction(tx => tx.append(stream, { value: 'new' }))
       ),
+      POST: http('POST', ({ name }) => `stream/${name}`, '1'),
       Produce: kafka('Produce', 9, name => ({
         ...TIMEOUT,
         acks: -1,
@@ -117,6 +138,7 @@ const EFFECTS: Readonly<Record<string, Effect>> = {
     deniedBy: { topic: ['DESCRIBE'] },
     ways: {
       info: native(async ({ stream }) => await stream.info()),
+      HEAD: http('HEAD', ({ name }) => `stream/${name}`),
       ListOffsets: kafka('ListOffsets', 5, name => ({
         replicaId: -1,
         topics: [{ name, partitions: [{ partitionIndex: 0, timestamp: -1 }] }]
@@ -127,6 +149,7 @@ const EFFECTS: Readonly<Record<string, Effect>> = {
     deniedBy: { topic: ['CREATE', 'DESCRIBE'], cluster: ['CREATE'] },
     ways: {
       createStream: native(async ({ client, name }) => await client.createStream(`${name}.new`)),
+      PUT: http('PUT', ({ name }) => `stream/${name}.new`),
       CreateTopics: createTopic([])
     }
   },
@@ -201,10 +224,18 @@ const EFFECTS: Readonly<Record<string, Effect>> = {
       }))
     }
   },
+  'lock a stream': {
+    deniedBy: { topic: ['ALTER', 'DESCRIBE', 'ALTER_CONFIGS'] },
+    ways: {
+      lock: native(async ({ stream }) => await stream.lock()),
+      POST: http('POST', ({ name }) => `stream/${name}`, undefined, { 'stream-closed': 'true' })
+    }
+  },
   'remove a stream': {
     deniedBy: { topic: ['DELETE', 'DESCRIBE'], cluster: ['DELETE'] },
     ways: {
       remove: native(async ({ stream }) => await stream.remove()),
+      DELETE: http('DELETE', ({ name }) => `stream/${name}`),
       DeleteTopics: kafka('DeleteTopics', 5, name => ({ ...TIMEOUT, topicNames: [name] }))
     }
   },
@@ -282,7 +313,7 @@ describe('a DENY for a key', () => {
   let site: ShareFixture
 
   beforeEach(async () => {
-    site = await ShareFixture.start(1)
+    site = await ShareFixture.start(1, { http: true })
     await site.operator.access.grant({ subject: '@nodes', rights: ['admin'], streams: '*' })
   })
   afterEach(async () => {
@@ -310,6 +341,7 @@ describe('a DENY for a key', () => {
     const privateKey = site.cluster.newKey()
     const client = await site.cluster.connect(undefined, { privateKey })
     const kafka = new KafkaClient(site.cluster, signerOf(privateKey))
+    const http = HttpClient.of(site.cluster, 0, signerOf(privateKey))
     const rights = ['admin', 'create', 'join', 'observe'] as const
     await site.operator.access.grant({ subject: client.peerId, rights, streams: '*' })
     const attempts = new Map<string, () => Promise<boolean>>()
@@ -317,14 +349,14 @@ describe('a DENY for a key', () => {
       for (const [label, way] of Object.entries(ways)) {
         const name = `jobs-${attempts.size}`
         const created = await site.operator.createStream(name, { content: 'records' })
-        await created.append({ value: 'first' })
+        const { token } = await created.append({ value: 'first' })
         if (needs === 'share group') {
           await site.worker.createShareGroup(name, name)
         } else if (needs === 'open transaction') {
           await openTransaction(name)
         }
         const stream = await client.openStream(name)
-        attempts.set(`${effect} with ${label}`, async () => await way({ name, client, stream, kafka }))
+        attempts.set(`${effect} with ${label}`, async () => await way({ name, client, stream, kafka, http, token }))
       }
     }
     const denial = creationOf({

@@ -20,6 +20,7 @@ const FEATURES: Readonly<Record<string, Operation>> = {
   transaction: { op: 'transaction', key: 0, count: 3, isAlone: true },
   ids: { op: 'deliver', key: 0, count: 6 },
   signatures: { op: 'sign', key: 0, count: 6 },
+  HTTP: { op: 'post', key: 0, count: 4, asProducer: true },
   group: { op: 'group' },
   'share group': { op: 'shareGroup', isPartial: true },
   pipeline: { op: 'pipeline' },

@@ -66,6 +66,8 @@ export type Operation =
     | { readonly op: 'deliver' } & Records
     /** appends signed records */
     | { readonly op: 'sign' } & Records
+    /** sends each record twice to the HTTP API: with an Idempotency-Key, or as a producer if the stream allows it */
+    | { readonly op: 'post', readonly asProducer?: boolean } & Records
     | { readonly op: 'produce' } & Records & Producing
     /** writes them to the next stream too, unless it `isAlone` */
     | { readonly op: 'transaction', readonly isAlone?: boolean } & Records
@@ -152,6 +154,7 @@ type Weighted = readonly [weight: number, op: Operation['op'], fields: Record<st
 const OPERATIONS: readonly Weighted[] = [
   [4, 'append', { stream, ...records, slow, quota }],
   [4, 'deliver', { stream, ...records, slow, busy }],
+  [4, 'post', { stream, ...records, slow, quota, asProducer: fc.boolean() }],
   [3, 'sign', { stream, ...records, slow }],
   [9, 'produce', { stream, ...records, ...producing, slow, quota }],
   [3, 'transaction', { stream, ...records, slow }],

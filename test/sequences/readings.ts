@@ -6,9 +6,11 @@ import { openArchive } from '../../src/features/backup/offline/index.js'
 import { verifySignature } from '../../src/transport/signatures.js'
 import { failureOf } from '../cluster/eventually.js'
 import { collect } from '../cluster/keyed-records.js'
+import { envelopesIn } from '../features/http-api/http-client.js'
 import { valuesByKey } from './model.js'
 import { CUSTOMERS, KEYS, ZONES } from './operations.js'
 import type { Client, Stream, StreamBlock } from '../../src/api/surface.js'
+import type { HttpClient } from '../features/http-api/http-client.js'
 import type { KafkaClient } from './kafka-client.js'
 import type { Seen, StreamModel, Written } from './model.js'
 
@@ -67,6 +69,8 @@ export interface Reading {
   /** all proofs that were made so far, by token */
   readonly proofs: Map<string, KeptProof>
   readonly kafka: KafkaClient
+  /** a client of each node's HTTP API */
+  readonly http: readonly HttpClient[]
   /** returns a client that has a zone */
   readonly zoned: () => Promise<Client>
 }
@@ -104,6 +108,27 @@ export const READINGS: Readonly<Record<string, (reading: Reading) => Promise<voi
     for (const index of stream.partitions.keys()) {
       expect(await kafka.read(stream.name, index, version))
         .to.deep.equal(inPartition(model, index).map(({ height, key, value }) => ({ offset: height, key, value })))
+    }
+  },
+
+  /** Each request goes to another node, and continues at the offset of the previous one. */
+  async 'reads over HTTP' ({ model, stream, http }) {
+    const limit = Math.max(RESUME_EVERY, Math.ceil(model.live.length / 4))
+    for (const partition of stream.partitions.keys()) {
+      const read: Seen[] = []
+      let offset = '-1'
+      for (let turn = 0, isUpToDate = false; !isUpToDate; turn++) {
+        const answer = await http[turn % http.length]!.get(
+          `records/${stream.name}/${partition}?limit=${limit}&offset=${offset}`
+        )
+        for (const { key, value = '', height, token } of envelopesIn(answer)) {
+          read.push({ key: key!, value: value.trimEnd(), partition, height, token })
+        }
+        offset = answer.offset
+        isUpToDate = answer.headers['stream-up-to-date'] === 'true'
+      }
+      expect(read).to.deep.equal(inPartition(model, partition))
+      expect(envelopesIn(await http[0]!.get(`records/${stream.name}/${partition}?offset=${offset}`))).to.deep.equal([])
     }
   },
 

@@ -27,6 +27,12 @@ export const REFUSALS: readonly Refusal[] = [
     error: /Kafka's error policyViolation|has reset the connection of a producer with acks=0/
   },
   {
+    label: 'locked',
+    of: ['post'],
+    when: ({ isLocked }) => isLocked,
+    error: /HTTP status 409: .*StreamLockedError/
+  },
+  {
     label: 'keys',
     of: ['grow'],
     when: ({ isIndexed }) => isIndexed,

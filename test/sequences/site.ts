@@ -3,6 +3,7 @@ import { signerOf } from '../../src/transport/keys.js'
 import { mountStore } from '../cluster/memory-directory.js'
 import { VirtualCluster } from '../cluster/virtual-cluster.js'
 import { gatewayWithSockets } from '../simulation/node/sim-socket.js'
+import { HttpClient } from '../features/http-api/http-client.js'
 import { KafkaClient } from './kafka-client.js'
 import { ZONES } from './operations.js'
 import { CELLS_LEVEL } from '../../src/base/members.js'
@@ -23,6 +24,7 @@ const OPTIONS = {
   closed: true,
   hasArchive: true,
   kafka: gatewayWithSockets,
+  http: true,
   zone: index => ZONES[index % ZONES.length]!,
   // No answer may depend on gossip.
   gossipLoss: 1,
@@ -53,6 +55,8 @@ export class Site {
   /** logs in with the tenant's key */
   kafka!: KafkaClient
   kafkaAdmin!: KafkaClient
+  /** a client of each node's HTTP API, which logs in with the tenant's key */
+  http!: readonly HttpClient[]
   #zonedReader: Client | undefined
   readonly #tenantKey: Ed25519PrivateKey
   readonly #backup: ObjectStore
@@ -159,6 +163,7 @@ export class Site {
     this.writer = await cluster.connect(undefined, { privateKey })
     this.tenant = await cluster.connect(undefined, { privateKey: this.#tenantKey })
     this.kafka = new KafkaClient(cluster, signerOf(this.#tenantKey))
+    this.http = cluster.file.nodes.map((_, node) => HttpClient.of(cluster, node, signerOf(this.#tenantKey)))
     this.kafkaAdmin = new KafkaClient(cluster, signerOf(privateKey))
   }
 

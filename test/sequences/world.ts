@@ -21,6 +21,10 @@ import { CELLS_LEVEL } from '../../src/base/members.js'
 import { BALANCE_EVERY_MS } from '../../src/actors/maintenance/master-balancer.js'
 import { workAsShareGroup } from './share-group.js'
 import { COMPACT_LAG_MS_MIN } from '../../src/chain/settings.js'
+import { GATEWAY_PRODUCERS_LEVEL } from '../../src/chain/producer.js'
+import { onlyGiven } from '../../src/base/undefined-options.js'
+import { succeeded } from '../features/http-api/http-client.js'
+import type { Answer, RequestHeaders } from '../features/http-api/http-client.js'
 import type { CopyCount, RecordData, Stream } from '../../src/api/surface.js'
 import type { Results, Written } from './model.js'
 import type { Operation, Outage, Producing, Reassignment, Records, Sequence } from './operations.js'
@@ -197,7 +201,7 @@ export class World {
 
   /** Compares a stream with its model. */
   async check (model: StreamModel, depth: Depth): Promise<void> {
-    const { reader: client, kafka, cluster } = this.#site
+    const { reader: client, kafka, http, cluster } = this.#site
     const stream = await client.openStream(model.name)
     model.observe(await readAll(stream))
     if (depth === 'records') {
@@ -213,7 +217,7 @@ export class World {
     const turn = this.#checks++ % READING_TURNS
     const readings = Object.entries(READINGS).filter((_, index) => depth === 'all' || index % READING_TURNS === turn)
     for (const [way, read] of readings) {
-      await read({ model, client, stream, proofs, kafka, zoned }).catch((err: unknown) => {
+      await read({ model, client, stream, proofs, kafka, http, zoned }).catch((err: unknown) => {
         throw new Error(`${model.name} disagrees with its model in ${way}`, { cause: err })
       })
     }
@@ -234,6 +238,8 @@ export class World {
         return await this.#append(model, operation, true)
       case 'deliver':
         return await loaded(async () => await this.#deliver(model, operation))
+      case 'post':
+        return await this.#post(model, operation)
       case 'produce':
         return await this.#produce(model, operation)
       case 'transaction':
@@ -359,6 +365,31 @@ export class World {
       const result = await stream.append(padded(record), { id: record.id })
       expect(result, `the repeat of ${record.id}`).to.include({ token, height, partition, repeated: true })
     }))
+  }
+
+  /** Sends each record to two nodes, and only one of the requests may write it. */
+  async #post (model: StreamModel, wanted: Records & { readonly asProducer?: boolean }): Promise<void> {
+    const { http } = this.#site
+    const isProducer = wanted.asProducer === true && model.shape.partitions === 1 &&
+      this.#level >= GATEWAY_PRODUCERS_LEVEL
+    const epoch = ++this.#count
+    for (const [seq, record] of this.#records(wanted).entries()) {
+      const id = isProducer || this.#level < IDS_LEVEL ? undefined : `id ${++this.#count}`
+      const headers: RequestHeaders = isProducer
+        ? { 'producer-id': 'shop', 'producer-epoch': epoch, 'producer-seq': seq }
+        : onlyGiven({ 'idempotency-key': id }) as RequestHeaders
+      const post = async (node: number): Promise<Answer> =>
+        succeeded(
+          await http[node % http.length]!.post(`records/${model.name}`, JSON.stringify(padded(record)), headers)
+        )
+      expect((await post(seq)).status).to.equal(isProducer ? 200 : 204)
+      if (isProducer || id != null) {
+        const { status, headers } = await post(seq + 1)
+        expect([status, headers['catenary-repeated']]).to.deep.equal([204, isProducer ? undefined : 'true'])
+      }
+      record.id = id
+      model.records.push(record)
+    }
   }
 
   async #produce (model: StreamModel, operation: Records & Producing): Promise<void> {

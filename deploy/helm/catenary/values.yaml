@@ -26,7 +26,18 @@ storageClass: ""
 # metadata.labels['topology.kubernetes.io/zone']. A pod without that label doesn't start.
 zoneFrom: spec.nodeName
 
-# Serves Kafka clients at port 9092 of each pod.
+# Serves records over HTTP at port 4437 of each pod, and creates the Service `RELEASE-http` for all ready pods.
+httpApi:
+  enabled: false
+  # The host names under which clients without a login may use it, besides the Service's own names.
+  hosts: []
+  # The origins whose web pages may use it, such as https://app.example.
+  origins: []
+  # The addresses or ranges of the proxies that end TLS. Include no other pod: it could name any address as its client's.
+  proxies: []
+
+# Serves Kafka clients at port 9092 of each pod. The values for TLS and logins also apply to `httpApi`, even without
+# `enabled`.
 kafka:
   enabled: false
   # A secret with `tls.crt` and `tls.key`, as cert-manager creates it. Clients need TLS to log in. The certificate must

@@ -134,7 +134,7 @@ async function compareChains (frame: Buffer): Promise<boolean> {
   return true
 }
 
-/** Returns true if the records of a new frame are valid. The addon also gets `damaged`, which may be no frame at all. */
+/** Returns true if the records of a new frame are valid. The addon also gets `damaged`, which may not be a frame. */
 function compareTerms (damaged: Buffer, random: Random): boolean {
   const terms = addon.terms as NativeTerms
   const records = [mutated(recordSamples, random), ...recordSamples].filter(({ length }) => length > 0)

@@ -26,22 +26,30 @@ export async function createNode (options: NodeOptions & FormerNodeOptions): Pro
 /** Starts one cell of a node. Without a role, that is the node's only cell. @internal */
 export async function createCell (options: NodeOptions, role: CellRole | undefined): Promise<Node> {
   const checked = checkNodeOptions(options)
-  const { archive, data, kafka = [], passwordSecret, console } = checked
+  const { archive, data, kafka = [], httpApi, passwordSecret, console } = checked
   const archiveStore = archive == null ? undefined : openStore(archive, { dataDir: data })
 
   return await startNode(checked, Client, async announced => {
     const secret = passwordSecret == null ? undefined : await readSecret(passwordSecret)
     const features = [...nodeFeatures(archiveStore), passwords(secret)]
-    // The console and the Kafka gateway are loaded only if they are used, which shortens the node's start.
+    // The console and the gateways are loaded only if they are used, which shortens the node's start.
     if (console != null) {
       const { webConsole } = await import('../../features/console/feature.js')
       features.push(webConsole(console, checked))
     }
+    if (kafka.length === 0 && httpApi == null) {
+      return features
+    }
+    const { logins } = await import('../../features/logins/feature.js')
+    const users = logins(checked, secret)
+    features.push(users)
     if (kafka.length > 0) {
-      const { logins } = await import('../../features/logins/feature.js')
       const { kafka: gateway } = await import('../../features/kafka/feature.js')
-      const users = logins(checked, secret)
-      features.push(users, gateway(checked, announced, users, role?.cells))
+      features.push(gateway(checked, announced, users, role?.cells))
+    }
+    if (httpApi != null) {
+      const { httpApi: gateway } = await import('../../features/http-api/feature.js')
+      features.push(gateway({ ...checked, httpApi, cells: role?.cells }, users))
     }
 
     return features

@@ -100,6 +100,11 @@ export const createCommand = defineCommand('create <name>', 'create a stream', {
       })
       .option('block-size', blockSizeOption)
       .option('require-signatures', { type: 'boolean', describe: 'refuse records that their writer has not signed' })
+      .option('media-type', {
+        value: 'type',
+        describe: 'the type of the values for HTTP clients, such as text/plain; it never changes',
+        defaultDescription: 'application/json'
+      })
       .option(
         'id-window',
         durationOption(
@@ -144,6 +149,7 @@ export const createCommand = defineCommand('create <name>', 'create a stream', {
       blockSize,
       idWindow,
       requireSignatures,
+      mediaType,
       durability,
       compression,
       content,
@@ -168,6 +174,7 @@ export const createCommand = defineCommand('create <name>', 'create a stream', {
       blockBytesMax: blockSize,
       idWindowMs: idWindow,
       requireSignatures,
+      mediaType,
       durability,
       compression,
       content,

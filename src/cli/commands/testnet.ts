@@ -1,7 +1,8 @@
 import { numberOption, textOption } from '../syntax/arguments.js'
 import { defineCommand } from '../command.js'
 import { NODES_MAX } from '../options/layout.js'
-import { UsageError } from '../syntax/usage-error.js'
+import { webOrigin } from '../../node/start/validators.js'
+import { asUsage, UsageError } from '../syntax/usage-error.js'
 import { KAFKA_DEFAULTS_OPTIONS } from './kafka/kafka.js'
 
 export const command = defineCommand('testnet', 'run a cluster on this machine until Ctrl-C', {
@@ -34,6 +35,13 @@ export const command = defineCommand('testnet', 'run a cluster on this machine u
         describe: 'move sealed segments to an archive, in the folder archive of the directory'
       })
       .option('input', textOption('file whose lines the demo appends'))
+      .option('http-api-origin', {
+        value: 'origin',
+        array: true,
+        describe: 'origin whose web pages may use the HTTP API, such as http://localhost:5173; can be repeated',
+        coerce: (origins: readonly string[]) =>
+          origins.map(one => asUsage(() => webOrigin.needed.check(one, 'its value')))
+      })
       .option('console', {
         type: 'boolean',
         default: false,
@@ -41,7 +49,7 @@ export const command = defineCommand('testnet', 'run a cluster on this machine u
       })
       .example('$0 testnet --demo', 'show that a killed node loses nothing'),
   runLocally: (
-    { nodes, data, demo, input, kafka, numPartitions: partitions, autoCreateTopics, console, archiving }
+    { nodes, data, demo, input, kafka, numPartitions: partitions, autoCreateTopics, console, archiving, httpApiOrigin }
   ) => {
     if (input != null && !demo) {
       throw new UsageError('--input requires --demo')
@@ -52,13 +60,16 @@ export const command = defineCommand('testnet', 'run a cluster on this machine u
     if ((kafka || archiving) && demo) {
       throw new UsageError(`--${kafka ? 'kafka' : 'archiving'} and --demo can't be combined`)
     }
+    if (httpApiOrigin != null && demo) {
+      throw new UsageError("--http-api-origin and --demo can't be combined")
+    }
     const kafkaDefaults = partitions == null && autoCreateTopics == null ? undefined : { partitions, autoCreateTopics }
     if (kafkaDefaults != null && !kafka) {
       throw new UsageError('--num-partitions and --auto-create-topics require --kafka')
     }
     return async ({ backend, terminal, output }) => {
       await backend.testnet(
-        { nodes, data, demo, input, kafka, kafkaDefaults, console, archive: archiving },
+        { nodes, data, demo, input, kafka, kafkaDefaults, console, archive: archiving, httpApiOrigins: httpApiOrigin },
         terminal,
         output
       )

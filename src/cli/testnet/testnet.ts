@@ -28,6 +28,8 @@ import type { Output, Terminal } from '../output/terminal.js'
 const NODES_DEFAULT = 3
 /** Kafka's own port: the first node's */
 const KAFKA_PORT = 9092
+/** the usual port of the Durable Streams protocol: the first node's */
+const HTTP_API_PORT = 4437
 const ARCHIVE_FOLDER = 'archive'
 
 /** The file by which clients find a running testnet's nodes. */
@@ -52,6 +54,8 @@ export interface TestnetOptions {
   readonly settings?: (index: number) => readonly string[]
   /** serve Kafka clients, too @default false */
   readonly kafka?: boolean
+  /** serve the HTTP API, too @default false */
+  readonly httpApi?: boolean
   /** give the nodes a secret, so that users can have passwords @default false */
   readonly hasUsers?: boolean
 }
@@ -75,6 +79,8 @@ export interface Testnet {
   readonly nodes: readonly TestnetNode[]
   /** each `HOST:PORT` that serves Kafka clients */
   readonly kafkaServers: readonly string[]
+  /** the URL of each node's HTTP API, such as `http://127.0.0.1:4437` */
+  readonly httpServers: readonly string[]
   /** the cluster was created with all permissions for anyone, except to operate it */
   readonly isOpen: boolean
   /** Stops all nodes and deletes their addresses; keeps their data. */
@@ -128,6 +134,7 @@ async function startClaimed (
   await checkFree(data, members.length)
 
   const kafkaPorts = options.kafka === true ? await portsFrom(KAFKA_PORT, members.length, started) : []
+  const httpPorts = options.httpApi === true ? await portsFrom(HTTP_API_PORT, members.length, started) : []
   const secret = join(data, 'kafka.secret')
   if (options.hasUsers === true && !await exists(secret)) {
     await writeFile(secret, randomBytes(32).toString('hex'), { mode: 0o600 })
@@ -141,14 +148,16 @@ async function startClaimed (
     settings: [
       ...options.settings?.(index) ?? [],
       ...options.hasUsers === true ? ['--password-secret', secret] : [],
-      ...kafkaPorts.length === 0 ? [] : ['--kafka', `${kafkaPorts[index]}`]
+      ...kafkaPorts.length === 0 ? [] : ['--kafka', `${kafkaPorts[index]}`],
+      ...httpPorts.length === 0 ? [] : ['--http-api', `${httpPorts[index]}`]
     ]
   }))
 
   const testnet = new ProcessTestnet(claim, {
     cluster,
     isOpen: genesis.founding?.open === true,
-    kafkaServers: kafkaPorts.map(port => `127.0.0.1:${port}`)
+    kafkaServers: kafkaPorts.map(port => `127.0.0.1:${port}`),
+    httpServers: httpPorts.map(port => `http://127.0.0.1:${port}`)
   }, nodes)
   try {
     await testnet.start()
@@ -165,18 +174,23 @@ class ProcessTestnet implements Testnet {
   readonly isOpen: boolean
   readonly nodes: readonly TestnetNode[]
   readonly kafkaServers: readonly string[]
+  readonly httpServers: readonly string[]
   readonly #claim: TestnetClaim
   readonly #processes: readonly NodeProcess[]
   #written: Promise<void> = Promise.resolve()
 
   constructor (
     claim: TestnetClaim,
-    { cluster, isOpen, kafkaServers }: Pick<Testnet, 'cluster' | 'isOpen' | 'kafkaServers'>,
+    { cluster, isOpen, kafkaServers, httpServers }: Pick<
+      Testnet,
+      'cluster' | 'isOpen' | 'kafkaServers' | 'httpServers'
+    >,
     processes: readonly NodeProcess[]
   ) {
     this.cluster = cluster
     this.isOpen = isOpen
     this.kafkaServers = kafkaServers
+    this.httpServers = httpServers
     this.#claim = claim
     this.#processes = processes
     this.nodes = processes.map(node => ({
@@ -339,6 +353,7 @@ async function checkFree (data: string, count: number): Promise<void> {
  *
  * @param options.kafka - also serve Kafka clients
  * @param options.kafkaDefaults - changes the cluster's defaults for topics
+ * @param options.httpApiOrigins - the origins whose pages may use the HTTP API
  * @param options.console - also serve the console
  * @param options.archive - enable an archive in the directory. Once it exists, the nodes always get it
  */
@@ -348,6 +363,7 @@ export async function runTestnet (
     readonly data?: string,
     readonly kafka?: boolean,
     readonly kafkaDefaults?: KafkaDefaultsOptions,
+    readonly httpApiOrigins?: readonly string[],
     readonly console?: boolean,
     readonly archive?: boolean
   },
@@ -358,12 +374,14 @@ export async function runTestnet (
   output.note(`starting in ${data}`)
   const archive = join(data, ARCHIVE_FOLDER)
   const settings = options.archive === true || await exists(archive) ? ['--archive', archive] : []
+  settings.push(...(options.httpApiOrigins ?? []).flatMap(origin => ['--http-api-origin', origin]))
   const isNew = !await exists(join(data, CLUSTER_FILE))
   const testnet = await startTestnet({
     nodes: options.nodes,
     data,
     kafka: options.kafka,
-    hasUsers: options.kafka,
+    httpApi: true,
+    hasUsers: true,
     settings: () => settings
   })
   let stopConsole = async (): Promise<void> => {}
@@ -436,14 +454,15 @@ async function isStillOpen (connectOperator: () => Promise<Client>): Promise<boo
 async function reportServing (testnet: Testnet, isOpen: boolean, data: string, output: Output): Promise<void> {
   const kafka = testnet.kafkaServers.length === 0 ? undefined : testnet.kafkaServers.join()
   await output.result(
-    { event: 'serving', cluster: testnet.cluster, data, peers: testnet.peers, kafka },
+    { event: 'serving', cluster: testnet.cluster, data, peers: testnet.peers, kafka, http: testnet.httpServers },
     testnet.peers.join('\n')
   )
   if (isOpen) {
     output.note(
-      "testnet is open: anyone who can connect has full access, except to cluster administration and to locking, trimming or removing other users' streams"
+      "testnet is open: anyone who can connect has full access, except to cluster administration and to locking or trimming other users' streams"
     )
   }
+  output.note(`for HTTP clients: ${testnet.httpServers[0]}/v1/stream/NAME`)
   if (kafka != null) {
     output.note(`for Kafka clients: bootstrap.servers=${kafka}`)
   }

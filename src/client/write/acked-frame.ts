@@ -48,6 +48,8 @@ export class AckedFrame {
   readonly provisional: boolean
   /** with `proof`: the verified receipt, which belongs to this segment and covers the whole frame */
   readonly receipt: Receipt | undefined
+  /** true if the master has reported that an earlier request wrote the blocks @internal */
+  readonly isRepeat: boolean
   readonly #frame: Frame
 
   /**
@@ -68,6 +70,7 @@ export class AckedFrame {
     this.timestamp = ack.timestamp
     this.count = frame.count
     this.provisional = provisional
+    this.isRepeat = ack.isRepeat === true
     this.#frame = frame
   }
 

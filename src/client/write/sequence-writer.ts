@@ -20,7 +20,7 @@ import { stamped } from '../authors/signing.js'
 import type { Codec, Frame, Height, Sequence, Settings } from '../../chain/index.js'
 import type { ResolvedClientOptions } from '../options.js'
 import type { AckedFrame } from './acked-frame.js'
-import type { AppendContext } from './append-queue.js'
+import type { AppendContext, QueuedAppend } from './append-queue.js'
 
 const DEADLINE_MS = 60_000
 const ACK_TIMEOUT_MS = 10_000
@@ -37,6 +37,8 @@ export interface WrittenPartition {
   readonly frameBytesMax: number
   readonly settings?: Pick<Settings, 'partition' | 'partitions'>
 }
+
+type NumberedFrame = Pick<QueuedAppend, 'frame' | 'follows' | 'fence' | 'sign'>
 
 export interface Producer {
   /** the producer's name, as in `AppendRequest`. `producer` is the id that is derived from the name */
@@ -181,7 +183,7 @@ export class SequenceWriter {
     frame.codec = this.codec
     this.#frameLength = frame.length
     this.#follows = last
-    push(this.#queue, frame, follows, this.#sign).then(parts => {
+    push(this.#queue, { frame, follows, sign: this.#sign }).then(parts => {
       const { height, count } = parts.at(-1)!
       this.#unacked.shift()
       this.#acked = { last, end: height + count }
@@ -262,9 +264,21 @@ export async function appendFrame (
   follows: Sequence,
   signal?: AbortSignal
 ): Promise<Height> {
+  const [first] = await sendFrame(target, producer, { frame, follows }, signal)
+
+  return first!.height
+}
+
+/** Appends a single frame, and returns its position, which has several parts only for a repeat. */
+export async function sendFrame (
+  target: WrittenPartition,
+  producer: Omit<Producer, 'producer'>,
+  append: NumberedFrame,
+  signal?: AbortSignal
+): Promise<readonly AckedFrame[]> {
   const queue = queueOf(target, producer, () => {})
   try {
-    return (await unlessAborted(push(queue, frame, follows), signal))[0]!.height
+    return await unlessAborted(push(queue, append), signal)
   } finally {
     queue.close()
   }
@@ -286,13 +300,9 @@ function queueOf (
   )
 }
 
-async function push (
-  queue: AppendQueue,
-  frame: Frame,
-  follows: Sequence,
-  sign = false
-): Promise<readonly AckedFrame[]> {
-  const packing = frame.codec == null ? undefined : { content: 'bytes' as const, codec: frame.codec }
+async function push (queue: AppendQueue, append: NumberedFrame): Promise<readonly AckedFrame[]> {
+  const { codec } = append.frame
+  const packing = codec == null ? undefined : { content: 'bytes' as const, codec }
 
-  return await queue.push({ frame, packing, follows, sign, ack: 'quorum', ackTimeoutMs: ACK_TIMEOUT_MS }).acked
+  return await queue.push({ ...append, packing, ack: 'quorum', ackTimeoutMs: ACK_TIMEOUT_MS }).acked
 }

@@ -124,7 +124,8 @@ function isAlike (a: AppendCall['options'], b: AppendCall['options']): boolean {
     a.expectTail == null && b.expectTail == null
 }
 
-function bytesInFrame (blocks: readonly Uint8Array[]): number {
+/** Returns the most bytes that some blocks can take in a frame. */
+export function bytesInFrame (blocks: readonly Uint8Array[]): number {
   return blocks.reduce((sum, { length }) => sum + BLOCK_PREFIX_BYTES + saltBytesOf(length) + length, 0)
 }
 

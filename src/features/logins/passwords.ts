@@ -96,6 +96,14 @@ export class Passwords {
     })
   }
 
+  /**
+   * Works like `check` for a password that has matched before, but computes no hash. It still takes its turn among the
+   * guesses, because a guesser could otherwise tell the right password by its quick answer.
+   */
+  async checkAgain (password: UserPassword, client: LoginClient): Promise<Identity> {
+    return await this.#attempt(password.user, client, true, async () => password)
+  }
+
   /** Begins a login by SCRAM. @throws {BusyError} if this node can't decrypt the user's password */
   async challenge (name: string, mechanism: ScramNumber): Promise<ScramChallenge> {
     const { hash, bytes } = SCRAM[mechanism]

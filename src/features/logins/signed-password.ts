@@ -1,6 +1,6 @@
 /**
- * Passwords for Kafka and HTTP clients: a peer's signature, which every node can verify. The nodes therefore store nothing. A
- * client that logs in with such a password has the current permissions of that peer.
+ * Passwords for Kafka and HTTP clients: a peer's signature, which every node can verify. The nodes therefore store
+ * nothing. A client that logs in with such a password has the current permissions of that peer.
  */
 import { toString as bytesToString } from 'uint8arrays/to-string'
 import { concat, fromBase64Url, fromText, idToHash, isPeerId } from '../../chain/index.js'

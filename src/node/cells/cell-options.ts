@@ -21,7 +21,7 @@ const PORT_MAX = 65_535
 const QUOTA_FILES = [['cpu.max'], ['cpu/cpu.cfs_quota_us', 'cpu/cpu.cfs_period_us']]
 const ALL_INTERFACES = ['0.0.0.0', '::']
 
-type Addresses = Pick<NodeOptions, 'listen' | 'announce' | 'kafka'>
+type Addresses = Pick<NodeOptions, 'listen' | 'announce' | 'kafka' | 'httpApi'>
 type DividedLimits = Pick<RuntimeOptions, 'indexMemoryBytes' | 'repairBytesPerSecond' | 'archiveBytesPerSecond'>
 
 /** Returns the number of cells for `--cells auto`, by default for this machine or container. */
@@ -70,9 +70,9 @@ export function dividedLimits (limits: DividedLimits, cells: number): DividedLim
 
 /** Returns a node's addresses with the ports of one of its cells. @throws {InvalidArgumentError} beyond port 65,535 */
 export function addressesOfCell (
-  { listen = [], announce = [], kafka = [] }: Addresses,
+  { listen = [], announce = [], kafka = [], httpApi }: Addresses,
   cell: number
-): Record<keyof Addresses, string[]> {
+): Record<'listen' | 'announce' | 'kafka', string[]> & Pick<Addresses, 'httpApi'> {
   const shift = (port: string): string => {
     const shifted = Number(port) + cell
     if (shifted > PORT_MAX) {
@@ -88,7 +88,8 @@ export function addressesOfCell (
   return {
     listen: listen.map(inMultiaddr),
     announce: announce.map(address => inMultiaddr(dialable(address)!)),
-    kafka: kafka.map(listener => listener.replaceAll(/\d+(?==|$)/g, shift))
+    kafka: kafka.map(listener => listener.replaceAll(/\d+(?==|$)/g, shift)),
+    ...httpApi == null ? {} : { httpApi: httpApi.replace(/\d+$/, shift) }
   }
 }
 
@@ -104,11 +105,10 @@ export async function checkCellPorts (
   const used = portsOf(options, 0)
   for (const flag of ['http', 'console'] as const) {
     if (options[flag] != null) {
-      const { host = '::', port } = parseHttpAddress(options[flag])
-      used.push({ host, port, flag, cell: 0 })
+      used.push({ ...httpEndpoint(options[flag]), flag, cell: 0 })
     }
   }
-  const advice = 'Each cell listens on the ports of --listen and --kafka plus its number'
+  const advice = 'Each cell listens on the ports of --listen, --kafka and --http-api plus its number'
   for (const wanted of cells.flatMap(cell => portsOf(options, cell))) {
     const failure = `Cell ${wanted.cell} can't listen on port ${wanted.port} of ${wanted.host} for --${wanted.flag}`
     const rival = used.find(other => other.cell !== wanted.cell && overlap(other, wanted))
@@ -125,12 +125,19 @@ export async function checkCellPorts (
 }
 
 function portsOf (options: Addresses, cell: number): Array<Endpoint & { flag: string, cell: number }> {
-  const { listen, kafka } = addressesOfCell(options, cell)
+  const { listen, kafka, httpApi } = addressesOfCell(options, cell)
 
   return [
     ...listen.flatMap(address => endpointOf(address) ?? []).map(endpoint => ({ ...endpoint, flag: 'listen', cell })),
-    ...kafka.map(listener => ({ ...splitListener(listener), flag: 'kafka', cell }))
+    ...kafka.map(listener => ({ ...splitListener(listener), flag: 'kafka', cell })),
+    ...httpApi == null ? [] : [{ ...httpEndpoint(httpApi), flag: 'http-api', cell }]
   ].filter(({ port }) => port !== 0)
+}
+
+function httpEndpoint (address: string): Endpoint {
+  const { host = '::', port } = parseHttpAddress(address)
+
+  return { host, port }
 }
 
 function overlap (a: Endpoint, b: Endpoint): boolean {

@@ -12,7 +12,19 @@ import { isNodeName, isPeerId, NODE_NAME_WORDS, NODE_ZONE_BYTES_MAX, PEERS_MAX }
 import { ADDRESSES_MAX } from '../../cluster/state/members.js'
 import { HTTP_ADDRESS_LENGTH_MAX } from '../../observe/http-address.js'
 import { choice, duration, notUndefined, repeated, section, single, size, toggle } from './option-kinds.js'
-import { address, announced, httpAddress, kafkaListener, nodeName, path, webAddress } from './validators.js'
+import {
+  address,
+  addressRange,
+  announced,
+  fixedHttpAddress,
+  hostName,
+  httpAddress,
+  kafkaListener,
+  nodeName,
+  path,
+  webAddress,
+  webOrigin
+} from './validators.js'
 import { LISTENERS_MAX } from '../../chain/pb/options.pb.js'
 import type { LogLevel } from '../../observe/levels.js'
 import type { Checked } from '../../base/options.js'
@@ -24,7 +36,7 @@ import type { EntriesFor, ValidatorsOf } from './option-kinds.js'
 const MIB = 1024 * 1024
 const SOURCE_LENGTH_MAX = 1024
 /** the flags of which one is needed for clients to log in */
-const GATEWAYS = ['kafka']
+const GATEWAYS = ['kafka', 'http-api']
 
 /** The names that some options had while only Kafka's clients could log in. They still work. */
 export interface FormerNodeOptions {
@@ -113,8 +125,26 @@ export interface NodeOptions {
    * @default not at all
    */
   readonly kafka?: readonly string[] | undefined
+  /** `[host:]port` at which HTTP clients write and read records; without a host only on loopback @default nowhere */
+  readonly httpApi?: string | undefined
   /**
-   * PEM files of the certificate for Kafka and HTTP clients that use TLS, and of its key; they are read again when they change
+   * host names under which HTTP clients without a login may use that API, for example behind a proxy
+   *
+   * @default only IP addresses and localhost
+   */
+  readonly httpApiHosts?: readonly string[] | undefined
+  /** origins whose web pages may use that API, such as `https://app.example` @default none */
+  readonly httpApiOrigins?: readonly string[] | undefined
+  /**
+   * IP addresses or ranges, such as `10.0.0.0/24`, of proxies that end TLS. Their clients may log in, and have the last
+   * address in `X-Forwarded-For`
+   *
+   * @default none
+   */
+  readonly httpApiProxies?: readonly string[] | undefined
+  /**
+   * PEM files of the certificate for Kafka and HTTP clients that use TLS, and of its key; they are read again when they
+   * change
    *
    * @default connections with TLS are rejected
    */
@@ -345,6 +375,29 @@ export const NODE_OPTIONS = {
     help:
       'address that serves Kafka clients: PORT for loopback, or HOST:PORT; after =, the HOST:PORT at which clients reach it, if that differs'
   }),
+  httpApi: single(fixedHttpAddress, {
+    flag: 'http-api',
+    value: 'address',
+    help: 'port, or host:port, at which HTTP clients write and read records; without a host on loopback'
+  }),
+  httpApiHosts: repeated(hostName, {
+    flag: 'http-api-host',
+    value: 'host',
+    help: 'host name under which clients without a login may use the HTTP API, for example behind a proxy',
+    requires: ['http-api']
+  }),
+  httpApiOrigins: repeated(webOrigin, {
+    flag: 'http-api-origin',
+    value: 'origin',
+    help: 'origin whose web pages may use the HTTP API, such as https://app.example',
+    requires: ['http-api']
+  }),
+  httpApiProxies: repeated(addressRange, {
+    flag: 'http-api-proxy',
+    value: 'address',
+    help: "IP address or range of a proxy that ends TLS, and puts each client's address last into X-Forwarded-For",
+    requires: ['http-api']
+  }),
   tlsCertificate: section<CertificateFiles>({
     cert: single(path.needed, {
       flag: 'tls-cert',
@@ -489,7 +542,7 @@ export const COMMAND_OPTIONS = {
     value: 'number',
     parse: given => given === 'auto' ? given : Number(given),
     help:
-      "number of processes that divide the node's streams, or auto for one per 1.5 cores and 1 GiB, at most 8; each listens on the ports of --listen and --kafka plus its number"
+      "number of processes that divide the node's streams, or auto for one per 1.5 cores and 1 GiB, at most 8; each listens on the ports of --listen, --kafka and --http-api plus its number"
   }),
   init: toggle({ flag: 'init', default: false, help: 'first create a cluster with only this node' }),
   join: single(custom<string>('a ticket', value => typeof value === 'string'), {

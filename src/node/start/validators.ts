@@ -1,4 +1,5 @@
 /** Validators for the options of a node's calls, besides numbers, choices and texts. */
+import { isIP } from 'node:net'
 import { multiaddr } from '@multiformats/multiaddr'
 import { custom } from '../../base/options.js'
 import { dialable, isAddress } from '../../bootstrap/addresses.js'
@@ -37,6 +38,29 @@ export const httpAddress = custom<string>(
   'a port, or a host and a port such as 127.0.0.1:9464',
   value => typeof value === 'string' && value.length <= HTTP_ADDRESS_LENGTH_MAX && parseHttpAddress(value) != null
 )
+
+/** like `httpAddress`, for a port that clients have to know */
+export const fixedHttpAddress = custom<string>(
+  'a port other than 0, or a host and a port such as 0.0.0.0:4437',
+  value => parseHttpAddress(httpAddress.needed.check(value, 'the address')).port !== 0
+)
+
+export const hostName = custom<string>(
+  'a host name without a port, such as log.example',
+  value => typeof value === 'string' && /^[\w.-]{1,253}$/.test(value)
+)
+
+/** an origin, as browsers send it */
+export const webOrigin = custom<string>(
+  'an origin in lower case and without a path, such as https://app.example',
+  value => typeof value === 'string' && URL.canParse(value) && new URL(value).origin === value
+)
+
+export const addressRange = custom<string>('an IP address, or a range such as 10.0.0.0/24', value => {
+  const [, ip = '', bits = '0'] = /^([^/%]+)(?:\/(\d{1,3}))?$/.exec(typeof value === 'string' ? value : '') ?? []
+
+  return isIP(ip) !== 0 && Number(bits) <= (isIP(ip) === 4 ? 32 : 128)
+})
 
 /** where a node serves Kafka clients: see `parseListener` */
 export const kafkaListener = custom<string>(

@@ -7,7 +7,15 @@ import { decodeRuns, encodeRuns } from '../../chain/run-codec.js'
 import type { FieldType } from '../../base/protobuf.js'
 import type { HeightRange } from '../../chain/index.js'
 
-const FIXED_SETTINGS = ['name', 'content', 'partitions', 'partition', 'idWindowMs', 'requireSignatures'] as const
+const FIXED_SETTINGS = [
+  'name',
+  'content',
+  'partitions',
+  'partition',
+  'idWindowMs',
+  'requireSignatures',
+  'mediaType'
+] as const
 const CHANGEABLE_SETTINGS = new Set(Object.values(Settings.fields))
 FIXED_SETTINGS.forEach(name => CHANGEABLE_SETTINGS.delete(name))
 

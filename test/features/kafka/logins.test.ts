@@ -111,7 +111,7 @@ describe('the logins of Kafka clients', () => {
       catalogStream: { recheck, catchUp: recheck }
     }
     const authenticator = new Authenticator(runtime as unknown as GatewayRuntime, { oauth: OAUTH })
-    logins = new Logins({ ...runtime, authenticator } as unknown as GatewayRuntime)
+    logins = new Logins({ ...runtime, authenticator })
     store('billing', 'right')
   })
   afterEach(async () => {

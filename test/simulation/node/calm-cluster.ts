@@ -31,6 +31,7 @@ export interface CalmOptions {
   /** @default 3 */
   readonly catalogReplication?: number
   readonly kafka?: World['kafka']
+  readonly http?: World['http']
   /** nodes replace the shards of another one after a second without progress, instead of minutes @default true */
   readonly moves?: boolean
   /** time waits for the threads that hash frames of 64 KiB and more @default false */
@@ -65,6 +66,7 @@ export class CalmCluster implements World {
   readonly losses = { values: new Set<string>(), lastMs: -Infinity }
   readonly trace: ((line: string) => void) | undefined
   readonly kafka: World['kafka']
+  readonly http: World['http']
   readonly nodeOptions: World['nodeOptions']
   readonly operator: Client
   readonly cluster: ClusterFile
@@ -86,6 +88,7 @@ export class CalmCluster implements World {
     const operator = this.keys.peerIdOf(OPERATOR_NUMBER)
     this.seed = seed
     this.kafka = kafka
+    this.http = options.http
     this.trace = trace && (line => {
       trace(`${this.timeline.nowMs.toFixed(1).padStart(8)} ${line}`)
     })

@@ -13,7 +13,7 @@ import { CHEAP_KEYS } from './keys.js'
 import { SimDisk } from './sim-disk.js'
 import { SimHost } from './sim-network.js'
 import { SimProcess } from './sim-process.js'
-import { LOGINS } from './sim-socket.js'
+import { gatewaysOf } from './sim-socket.js'
 import { nodeFeatures } from '../../../src/api/node/features.js'
 import { Client } from '../../../src/api/client.js'
 import type { Member } from '../../../src/base/members.js'
@@ -261,7 +261,7 @@ export class Machine implements SimMachine {
         },
         logger: name => this.#world.loggerOf?.(this, name) ?? this.#logger(`${process.name} ${name}`)
       },
-      [...nodeFeatures(archive?.store), ...this.#world.kafka == null ? [] : [LOGINS, this.#world.kafka(life)]],
+      [...nodeFeatures(archive?.store), ...gatewaysOf(this.#world, life)],
       Client
     )
     life.storage = storage

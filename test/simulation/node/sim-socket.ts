@@ -1,5 +1,6 @@
-/** TCP sockets on the simulated network, and the whole Kafka gateway behind them. */
+/** TCP sockets on the simulated network, and the whole gateways behind them. */
 import { Duplex } from 'node:stream'
+import { httpApi } from '../../../src/features/http-api/feature.js'
 import { gatewayFeature } from '../../../src/features/kafka/feature.js'
 import { KafkaGateway } from '../../../src/features/kafka/gateway.js'
 import { logins } from '../../../src/features/logins/feature.js'
@@ -9,10 +10,11 @@ import type { Accepting, AcceptorOptions } from '../../../src/features/logins/se
 import type { Feature } from '../../../src/node/feature.js'
 import type { SimHost } from './sim-network.js'
 import type { SimStream } from './sim-stream.js'
-import type { Life } from './world.js'
+import type { Life, World } from './world.js'
 
 /** The simulated network has protocols instead of ports. */
 const KAFKA_PORT = '/tcp/9092'
+const HTTP_PORT = '/tcp/4437'
 const LISTENER = parseListener('127.0.0.1:9092', undefined)
 
 /** the logins of all simulated gateways */
@@ -69,6 +71,8 @@ class SimSocket extends Duplex {
 
   setNoDelay (): void {}
 
+  setKeepAlive (): void {}
+
   /** No simulation lasts until an idle connection is closed. */
   setTimeout (): void {}
 }
@@ -80,22 +84,24 @@ function socketOf (stream: SimStream): Socket {
 /** Accepts the simulated connections of a node. They count as private, so clients can log in. */
 class SimAcceptor implements Accepting {
   readonly #host: SimHost
+  readonly #port: string
   readonly #options: AcceptorOptions
 
-  constructor (host: SimHost, options: AcceptorOptions) {
+  constructor (host: SimHost, port: string, options: AcceptorOptions) {
     this.#host = host
+    this.#port = port
     this.#options = options
   }
 
   async start (): Promise<void> {
-    await this.#host.protocols.handle(KAFKA_PORT, stream => {
+    await this.#host.protocols.handle(this.#port, stream => {
       this.#options.onAccepted?.()
       this.#options.onConnection(socketOf(stream as unknown as SimStream), true)
     })
   }
 
   close (): void {
-    void this.#host.protocols.unhandle(KAFKA_PORT)
+    void this.#host.protocols.unhandle(this.#port)
   }
 
   async stop (): Promise<void> {}
@@ -103,7 +109,7 @@ class SimAcceptor implements Accepting {
 
 /** Returns the Kafka gateway of a simulated node, with the code that serves real connections. */
 export function gatewayWithSockets ({ host }: Life): Feature {
-  const createAcceptor = (options: AcceptorOptions): Accepting => new SimAcceptor(host, options)
+  const createAcceptor = (options: AcceptorOptions): Accepting => new SimAcceptor(host, KAFKA_PORT, options)
 
   return gatewayFeature(
     [LISTENER.advertised],
@@ -115,4 +121,21 @@ export function gatewayWithSockets ({ host }: Life): Feature {
 /** Connects to a node's Kafka gateway. @throws {ClosedError} if the node is down, or doesn't listen yet */
 export async function connectToGateway (from: SimHost, peerId: string): Promise<Socket> {
   return socketOf(await from.openStream(peerId, KAFKA_PORT, new AbortController().signal))
+}
+
+/** Returns the HTTP API of a simulated node. */
+function httpWithSockets ({ host }: Life): Feature {
+  return httpApi({ httpApi: '4437', createAcceptor: options => new SimAcceptor(host, HTTP_PORT, options) }, LOGINS)
+}
+
+/** Connects to a node's HTTP API. @throws {ClosedError} if the node is down, or doesn't listen yet */
+export async function connectToHttpApi (from: SimHost, peerId: string): Promise<Socket> {
+  return socketOf(await from.openStream(peerId, HTTP_PORT, new AbortController().signal))
+}
+
+/** Returns the gateways that a world gives its nodes, after the logins that they share. */
+export function gatewaysOf ({ kafka, http }: Pick<World, 'kafka' | 'http'>, life: Life): Feature[] {
+  const gateways = [...kafka == null ? [] : [kafka(life)], ...http === true ? [httpWithSockets(life)] : []]
+
+  return gateways.length === 0 ? [] : [LOGINS, ...gateways]
 }

@@ -179,6 +179,8 @@ export interface World {
   readonly trace: ((line: string) => void) | undefined
   /** returns what serves Kafka clients on a node @default nothing */
   readonly kafka?: ((life: Life) => Feature) | undefined
+  /** whether the nodes serve the HTTP API @default false */
+  readonly http?: boolean | undefined
   /** options of all nodes that replace those of the profile */
   readonly nodeOptions?: Partial<RuntimeOptions> | undefined
   /** Returns what a node needs for an archive. @default it has none */

@@ -161,11 +161,16 @@ install -m 600 /secret/key /private/key
 {{- if not (regexMatch "^[a-z][a-z0-9-]{0,51}$" .Release.Name) }}
 {{- fail "The release's name must start with a letter, and have at most 52 letters, digits and dashes. Choose another one" }}
 {{- end }}
-{{- if and (or $external.kafka .Values.kafka.secretName) (not .Values.kafka.enabled) }}
+{{- $http := .Values.httpApi }}
+{{- if and (or $http.hosts $http.origins $http.proxies) (not $http.enabled) }}
+{{- fail "httpApi.hosts, httpApi.origins and httpApi.proxies have no effect without httpApi.enabled. Set it, too" }}
+{{- end }}
+{{- if and (or $external.kafka (and .Values.kafka.secretName (not $http.enabled))) (not .Values.kafka.enabled) }}
 {{- fail "external.kafka and kafka.secretName have no effect without kafka.enabled. Set it, too" }}
 {{- end }}
 {{- $oauth := .Values.kafka.oauth }}
-{{- if and (or .Values.kafka.usersSecretName .Values.kafka.clientCaSecretName $oauth.issuer) (not .Values.kafka.secretName) }}
+{{- $needsTls := or .Values.kafka.clientCaSecretName (and (or .Values.kafka.usersSecretName $oauth.issuer) (not $http.proxies)) }}
+{{- if and $needsTls (not .Values.kafka.secretName) }}
 {{- fail "Kafka clients can only log in with TLS. Set kafka.secretName, too" }}
 {{- end }}
 {{- if and (or $oauth.issuer $oauth.audience $oauth.jwks) (not (and $oauth.issuer $oauth.audience $oauth.jwks)) }}

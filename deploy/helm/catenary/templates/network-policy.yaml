@@ -24,6 +24,10 @@ spec:
         - { port: kafka-external }
         - { port: 9195, endPort: 9209 }
         {{- end }}
+        {{- if .Values.httpApi.enabled }}
+        - { port: http-api }
+        - { port: 4438, endPort: 4452 }
+        {{- end }}
         {{- if .Values.console.enabled }}
         - { port: console }
         {{- end }}

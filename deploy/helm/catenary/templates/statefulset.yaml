@@ -114,6 +114,21 @@ spec:
             {{- if and $external.kafka (not $hasNodePorts) }}
             - --kafka=0.0.0.0:9194=$(EXTERNAL_HOST):9094
             {{- end }}
+            {{- if .Values.httpApi.enabled }}
+            - --http-api=*:4437
+            {{- $service := printf "%s-http" .Release.Name }}
+            {{- $inNamespace := printf "%s.%s" $service .Release.Namespace }}
+            {{- $own := list $service $inNamespace (printf "%s.svc" $inNamespace) (printf "%s.svc.%s" $inNamespace .Values.clusterDomain) }}
+            {{- range concat $own .Values.httpApi.hosts }}
+            - --http-api-host={{ . }}
+            {{- end }}
+            {{- range .Values.httpApi.origins }}
+            - --http-api-origin={{ . }}
+            {{- end }}
+            {{- range .Values.httpApi.proxies }}
+            - --http-api-proxy={{ . }}
+            {{- end }}
+            {{- end }}
             {{- if .Values.kafka.secretName }}
             - --kafka-cert=/kafka/tls.crt
             - --kafka-key=/kafka/tls.key
@@ -212,6 +227,9 @@ spec:
             {{- end }}
             {{- if $external.kafka }}
             - { name: kafka-external, containerPort: 9194 }
+            {{- end }}
+            {{- if .Values.httpApi.enabled }}
+            - { name: http-api, containerPort: 4437 }
             {{- end }}
             {{- if .Values.console.enabled }}
             - { name: console, containerPort: 8080 }

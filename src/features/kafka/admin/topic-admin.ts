@@ -1,5 +1,4 @@
 /** Creates, extends and removes topics for clients. */
-import { ANONYMOUS, isUserId } from '../../../access/users.js'
 import { retry } from '../../../base/retry.js'
 import { withDeadline } from '../../../base/deadline.js'
 import { BusyError, StreamUnavailableError } from '../../../base/errors.js'
@@ -7,6 +6,7 @@ import { idToHash, LARGE_BLOCK_BYTES_MAX, SHARDS_MAX, whyNotPartitions } from '.
 import { GRACE_MS_DEFAULT } from '../../../client/options.js'
 import { resolveSettings } from '../../../client/stream-settings.js'
 import { shardsWanted } from '../../../placement/holders.js'
+import { adminsFor } from '../../logins/own-streams.js'
 import { checkArchiveConfigs, nonDefaultArchiveConfigs, setArchiveConfigs } from './archive-configs.js'
 import { distinct, repeatedKeys } from '../wire/distinct.js'
 import { adminFailure, KAFKA, KafkaError } from '../wire/errors.js'
@@ -350,10 +350,6 @@ export class TopicAdmin {
   }
 }
 
-/**
- * Returns the settings of a new topic. The client becomes the topic's admin, unless the client is anonymous, or has
- * logged in with a user name instead of a key.
- */
 function settingsOf (name: string, configs: Configs, replication: number, peer: string): Settings {
   return resolveSettings(name, {
     ...settingsFor(configs),
@@ -363,7 +359,7 @@ function settingsOf (name: string, configs: Configs, replication: number, peer: 
     placedKeys: false, // a key may be in any partition, because Kafka Streams places its changelogs' records itself
     replication,
     content: 'records',
-    ...peer === ANONYMOUS || isUserId(peer) ? { admins: [] } : {}
+    admins: adminsFor(peer)
   }, peer)
 }
 

@@ -1,9 +1,9 @@
 /** Finds partitions for a client, without revealing whether a topic exists that the client may not use. */
 import { OPERATIONS } from '../../../access/acls.js'
 import { ALL, NODES } from '../../../access/rules.js'
-import { ANONYMOUS } from '../../../access/users.js'
 import { withDeadline } from '../../../base/deadline.js'
 import { BusyError, NotAllowedError } from '../../../base/errors.js'
+import { askedOf } from '../../logins/own-streams.js'
 import { KAFKA, KafkaError, messageOf } from '../wire/errors.js'
 import { isTopicName, partitionOf } from './topics.js'
 import type { OperationName } from '../../../access/acls.js'
@@ -41,15 +41,8 @@ export type GrantsRuntime = Deciding & Pick<GatewayRuntime, 'catalogStream' | 'c
 /** Returns the object of a permission check for a topic, which may not exist. */
 export function topicAsked ({ catalog }: Pick<Deciding, 'catalog'>, { peer }: Caller, topic: string): Asked {
   const whole = isTopicName(topic) ? catalog.byName(topic) : undefined
-  if (whole == null) {
-    return { name: topic }
-  }
-  const { stream, genesis } = whole
-  // A topic that an anonymous client has created has no admins. Anonymous clients count as its admins for as long as
-  // they may create a topic of that name.
-  const isOwn = peer === ANONYMOUS && genesis.creator === peer && catalog.rules.lists.get(stream)?.admins.length === 0
 
-  return { stream, name: topic, isOwn }
+  return whole == null ? { name: topic } : askedOf(catalog, peer, whole)
 }
 
 /** Returns true if a client has a right on a topic. For a missing topic, that is the right on its name. */

@@ -17,7 +17,7 @@ interface Waiting {
 
 export class RequestMemory {
   readonly #shares: FairShares
-  readonly #waitingByPeer = new Map<string, Waiting[]>()
+  readonly #waitingByPeer = new Map<string, Set<Waiting>>()
 
   /**
    * @param cells - the number of processes that divide the memory. A quarter of it isn't divided, so that each of them
@@ -48,20 +48,29 @@ export class RequestMemory {
 
   /**
    * Calls `call` once, when a request of this size can be admitted and the peer's earlier waiting requests have been
-   * admitted.
+   * admitted. Returns a function that withdraws the request.
    */
-  onAdmitted (peer: string, bytes: number, call: () => void): void {
-    const waiting = this.#waitingByPeer.get(peer) ?? []
-    waiting.push({ bytes, call })
-    this.#waitingByPeer.set(peer, waiting)
+  onAdmitted (peer: string, bytes: number, call: () => void): () => void {
+    const request = { bytes, call }
+    const waiting = this.#waitingByPeer.get(peer) ?? new Set()
+    this.#waitingByPeer.set(peer, waiting.add(request))
+
+    return () => {
+      waiting.delete(request)
+      this.#wake()
+    }
   }
 
   #wake (): void {
     for (const [peer, waiting] of this.#waitingByPeer) {
-      while (waiting[0] != null && this.admits(peer, waiting[0].bytes)) {
-        waiting.shift()!.call()
+      for (const request of waiting) {
+        if (!this.admits(peer, request.bytes)) {
+          break
+        }
+        waiting.delete(request)
+        request.call()
       }
-      if (waiting.length === 0) {
+      if (waiting.size === 0 && this.#waitingByPeer.get(peer) === waiting) {
         this.#waitingByPeer.delete(peer)
       }
     }

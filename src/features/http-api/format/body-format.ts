@@ -1,0 +1,85 @@
+/** Turns records into the bodies of responses, and into server-sent events. */
+import { concat, decodeRecord } from '../../../chain/index.js'
+import { JSON_TYPE } from '../../../chain/media-type.js'
+import { bufferOf, encodeEnvelope } from './envelope.js'
+import { isJson } from './json-parts.js'
+import type { Settings, StreamRecord } from '../../../chain/index.js'
+import type { StreamBlock } from '../../../client/read/block.js'
+
+const NOTHING = Buffer.alloc(0)
+const NULL = Buffer.from('null')
+const JSON_PUNCTUATION = { opening: Buffer.from('['), separator: Buffer.from(','), closing: Buffer.from(']') }
+const NO_PUNCTUATION = { opening: NOTHING, separator: NOTHING, closing: NOTHING }
+
+/** Returns the media type of a request's bodies. Envelopes are JSON, whatever their values are. */
+export function mediaTypeOf ({ mediaType = JSON_TYPE }: Settings, hasEnvelopes: boolean): string {
+  return hasEnvelopes ? JSON_TYPE : mediaType
+}
+
+export function recordIn ({ data }: StreamBlock, { content }: Settings): StreamRecord {
+  return content === 'records' ? decodeRecord(data) : { headers: [], value: data }
+}
+
+export class BodyFormat {
+  readonly mediaType: string
+  /** what a body has before its first record, between two records, and after its last record */
+  readonly punctuation: typeof JSON_PUNCTUATION
+  /** true if events can't have the values as text */
+  readonly needsBase64: boolean
+  readonly hasEnvelopes: boolean
+  readonly #settings: Settings
+
+  constructor (settings: Settings, hasEnvelopes: boolean) {
+    this.mediaType = mediaTypeOf(settings, hasEnvelopes)
+    this.punctuation = this.mediaType === JSON_TYPE ? JSON_PUNCTUATION : NO_PUNCTUATION
+    this.needsBase64 = this.mediaType !== JSON_TYPE && !this.mediaType.startsWith('text/')
+    this.hasEnvelopes = hasEnvelopes
+    this.#settings = settings
+  }
+
+  /** Returns records with the separators between them, but without the body's opening and closing. */
+  encode (blocks: readonly StreamBlock[]): Uint8Array {
+    const parts: Uint8Array[] = []
+    for (const block of blocks) {
+      if (parts.length > 0) {
+        parts.push(this.punctuation.separator)
+      }
+      this.#add(parts, block)
+    }
+
+    return concat(parts)
+  }
+
+  /** Returns a whole body with some results of `encode`. */
+  bodyOf (encoded: readonly Uint8Array[]): Buffer {
+    const { opening, separator, closing } = this.punctuation
+    const parts = encoded.filter(({ length }) => length > 0).flatMap(part => [separator, part])
+
+    return bufferOf(concat([opening, ...parts.slice(1), closing]))
+  }
+
+  /** Returns the lines of an event with these records, without its id and the empty line that ends it. */
+  encodeEvent (blocks: readonly StreamBlock[]): Uint8Array {
+    const text = this.bodyOf([this.encode(blocks)]).toString(this.needsBase64 ? 'base64' : 'latin1')
+    // A client removes one space after the colon, so a line that begins with a space needs another one.
+    const lines = `\n${text}`.replaceAll(/(?:\r\n|\r|\n)( ?)/g, '\ndata:$1$1')
+
+    return Buffer.from(`event: data${lines}\n`, 'latin1')
+  }
+
+  #add (parts: Uint8Array[], block: StreamBlock): void {
+    if (!this.hasEnvelopes) {
+      const value = block.valueBytes
+      if (this.mediaType !== JSON_TYPE) {
+        parts.push(value ?? NOTHING)
+        return
+      }
+      // Any other value, such as `1,2` or `1]`, would change the array around it.
+      if (value == null || isJson(bufferOf(value))) {
+        parts.push(value ?? NULL)
+        return
+      }
+    }
+    parts.push(...encodeEnvelope(block, recordIn(block, this.#settings)))
+  }
+}

@@ -1,0 +1,269 @@
+/** Serves the HTTP API on a node. Each request passes the checks that all routes share, and then goes to its route. */
+import { createServer } from 'node:http'
+import openApi from '../../../docs/reference/openapi.json' with { type: 'json' }
+import { ANONYMOUS } from '../../access/users.js'
+import { unlessAborted } from '../../base/abort.js'
+import { addressGroupOf } from '../../base/address-group.js'
+import { RejectionLog } from '../../base/rejection-log.js'
+import { JSON_TYPE } from '../../chain/media-type.js'
+import { parseHttpAddress } from '../../observe/http-address.js'
+import { Lane } from '../../protocols/wire/admission.js'
+import { Acceptor } from '../logins/server/acceptor.js'
+import { RequestMemory } from '../logins/server/request-memory.js'
+import { problemOf } from './problem.js'
+import { PartitionFollowers } from './read/follower.js'
+import { OpenReads } from './read/open-reads.js'
+import { HttpReads } from './read/stream-reads.js'
+import { TokenReads } from './read/token-reads.js'
+import { checkMethod, REQUEST_HEADERS, routeOf, ROUTES } from './routes.js'
+import { WAIT_MS } from './runtime.js'
+import { checkHost, checkOrigin } from './server/browser-checks.js'
+import { Callers } from './server/callers.js'
+import { HttpConnections, IDLE_MS } from './server/connections.js'
+import { Reply } from './server/reply.js'
+import { discardBody } from './server/request-body.js'
+import { Streams } from './streams.js'
+import { HttpWrites } from './write/stream-writes.js'
+import type { IncomingMessage, ServerResponse } from 'node:http'
+import type { Socket } from 'node:net'
+import type { NodeOptions } from '../../node/start/options.js'
+import type { Accepting, AcceptorOptions } from '../logins/server/acceptor.js'
+import type { Call } from './call.js'
+import type { Method, Route } from './routes.js'
+import type { HttpRuntime } from './runtime.js'
+import type { HttpConnection } from './server/connections.js'
+
+/** the memory for the bodies of requests, and as much for reads of old records, so that readers never block writers */
+const MEMORY_BYTES = 256 * 1024 * 1024
+/** how long a stopping node waits for the writes in progress, in ms */
+const LAST_WRITES_MS = 5_000
+/** how long a browser may remember which requests it may send, in seconds */
+const PREFLIGHT_SECONDS = 600
+/** the status under which a request is counted if its client has left before the response, as in nginx */
+const CLIENT_LEFT = 499
+/** Clients close an idle connection a little before the node would, so that no request gets lost in between. */
+const KEEP_ALIVE = { 'keep-alive': `timeout=${IDLE_MS / 1000 - 5}` }
+
+export interface HttpOptions extends Pick<NodeOptions, 'httpApiHosts' | 'httpApiOrigins' | 'httpApiProxies'> {
+  /** `[host:]port` to listen on */
+  readonly httpApi: string
+  /** the number of the node's cells, which divide the memory for requests @default 1 */
+  readonly cells?: number | undefined
+  /** Creates the acceptor. The simulator passes a function for its simulated network. @default an acceptor for TCP */
+  readonly createAcceptor?: (options: AcceptorOptions) => Accepting
+}
+
+type Handlers = { readonly [R in Route]: Readonly<Record<Method<R>, (call: Call) => Promise<void>>> }
+
+export class HttpGateway {
+  readonly name = 'HTTP clients'
+  readonly #runtime: HttpRuntime
+  readonly #options: HttpOptions
+  readonly #hosts: readonly string[]
+  /** It gets its sockets from the acceptor, so its own time limits don't apply. `HttpConnections` has them instead. */
+  readonly #server = createServer({ keepAliveTimeout: 0 })
+  readonly #acceptor: Accepting
+  readonly #connections: HttpConnections
+  readonly #callers: Callers
+  readonly #openReads: OpenReads
+  readonly #followers: PartitionFollowers
+  readonly #handlers: Handlers
+  readonly #refusals: RejectionLog
+  readonly #requests = new Map<string, { readonly labels: { method: string, status: string }, value: number }>()
+
+  constructor (runtime: HttpRuntime, options: HttpOptions) {
+    const { authenticator, clock, log } = runtime
+    const { createAcceptor = given => new Acceptor(given), cells } = options
+    this.#runtime = runtime
+    this.#options = options
+    this.#hosts = (options.httpApiHosts ?? []).map(host => host.toLowerCase())
+    this.#connections = new HttpConnections(clock)
+    this.#callers = new Callers(runtime, options.httpApiProxies ?? [])
+    this.#refusals = new RejectionLog({ clock, report: line => log.warn('%s', line) })
+    const streams = new Streams(runtime, this.#callers)
+    this.#openReads = new OpenReads(runtime, streams)
+    this.#followers = new PartitionFollowers(runtime)
+    const memory = new RequestMemory(MEMORY_BYTES, cells)
+    const readParts = { streams, openReads: this.#openReads, followers: this.#followers, memory }
+    const writes = new HttpWrites(runtime, streams, new RequestMemory(MEMORY_BYTES, cells))
+    this.#handlers = handlersOf(new HttpReads(runtime, readParts), new TokenReads(runtime, readParts), writes)
+    this.#acceptor = createAcceptor({
+      ...authenticator.tlsFor(this.name),
+      listener: parseHttpAddress(options.httpApi),
+      onConnection: (socket, isPrivate) => this.#connected(socket, isPrivate),
+      onAccepted: () => runtime.admission.accepted(),
+      clock,
+      log
+    })
+    // With a listener for `checkContinue`, a client only sends its body once its request has passed all other checks.
+    for (const event of ['request', 'checkContinue']) {
+      this.#server.on(event, (request: IncomingMessage, response: ServerResponse) => {
+        this.#connections.enqueue(request.socket, async connection => await this.#answer(connection, response))
+      })
+    }
+    this.#registerMetrics(writes)
+  }
+
+  /** @throws {InvalidArgumentError} if the gateway can't listen on its address, or can't use the certificate */
+  async start (): Promise<void> {
+    this.#openReads.start()
+    await this.#acceptor.start()
+    this.#runtime.log('serving HTTP clients at %s', this.#options.httpApi)
+  }
+
+  /** Ends the reads, and finishes the writes that have begun. */
+  async beforeStop (): Promise<void> {
+    const { clock, log } = this.#runtime
+    this.#acceptor.close()
+    this.#openReads.stop()
+    await unlessAborted(this.#connections.drain(), clock.timeout(LAST_WRITES_MS)).catch(() => {
+      log.warn('could not finish all requests of HTTP clients within %d ms, and stops anyway', LAST_WRITES_MS)
+    })
+  }
+
+  async stop (): Promise<void> {
+    this.#openReads.stop()
+    this.#followers.stop()
+    this.#connections.closeAll()
+    this.#refusals.close()
+    await this.#acceptor.stop()
+    await this.#runtime.client.close({ timeoutMs: 0 })
+  }
+
+  #connected (socket: Socket, isPrivate: boolean): void {
+    const { access, authenticator } = this.#runtime
+    const peer = authenticator.certifiedBy(socket)?.peer ?? ANONYMOUS
+    this.#server.emit('connection', socket)
+    this.#connections.add(socket, isPrivate, !access.may(peer, 'describe'))
+    socket.resume() // The acceptor has paused the socket to look at its first byte.
+  }
+
+  /** It never rejects. */
+  async #answer (connection: HttpConnection, response: ServerResponse): Promise<void> {
+    const { req: request } = response
+    const reply = new Reply(response, this.#runtime.clock)
+    if (response.shouldKeepAlive) {
+      reply.addHeaders(KEEP_ALIVE)
+    }
+    try {
+      await this.#dispatch(connection, request, reply)
+    } catch (err) {
+      await this.#fail(connection, request, reply, err)
+    }
+    this.#count(request, reply)
+  }
+
+  async #dispatch (connection: HttpConnection, request: IncomingMessage, reply: Reply): Promise<void> {
+    const { access, admission } = this.#runtime
+    const { headers } = request
+    const sender = this.#callers.senderOf(connection, headers)
+    await admission.slice(new Lane(addressGroupOf(sender.host)), { timeoutMs: WAIT_MS }, () => {})
+    const cors = checkOrigin(headers, this.#options.httpApiOrigins ?? [])
+    if (cors != null) {
+      reply.addHeaders(cors)
+    }
+    const { route, name, query } = routeOf(request.url!)
+    if (request.method === 'OPTIONS') {
+      await answerPreflight(route, reply)
+      return
+    }
+    const caller = await this.#callers.identify(connection, sender, headers.authorization, reply.signal)
+    if (caller.peer === ANONYMOUS) {
+      checkHost(headers, this.#hosts)
+    }
+    if (access.may(caller, 'describe')) {
+      this.#connections.assign(connection, caller.client)
+    }
+    const handlers: Partial<Handlers['stream']> = this.#handlers[route]
+    const handle = handlers[checkMethod(route, request.method)]!
+    await handle({
+      request,
+      reply,
+      caller,
+      lane: new Lane(caller.client),
+      name,
+      query,
+      hasEnvelopes: route === 'records'
+    })
+  }
+
+  async #fail ({ host }: HttpConnection, request: IncomingMessage, reply: Reply, err: unknown): Promise<void> {
+    if (reply.signal.aborted) {
+      return
+    }
+    const { status, headers, body } = problemOf(err)
+    if (status === 500) {
+      // The query is left out, because it may have a person's key.
+      this.#runtime.log.error('could not answer %s %s: %e', request.method, request.url!.split('?')[0], err)
+    } else if ([401, 403, 421].includes(status)) {
+      this.#refusals.count(
+        'requests of HTTP clients that were refused',
+        `${host}: ${JSON.stringify((err as Error).message)}`
+      )
+    }
+    if (reply.status != null) {
+      reply.cutOff()
+      return
+    }
+    discardBody(request)
+    await reply.send(status, headers, body).catch(() => {/* the client has left */})
+  }
+
+  #count ({ method = '' }: IncomingMessage, { status = CLIENT_LEFT }: Reply): void {
+    const key = `${method} ${status}`
+    const entry = this.#requests.get(key) ?? { labels: { method, status: `${status}` }, value: 0 }
+    entry.value++
+    this.#requests.set(key, entry)
+  }
+
+  #registerMetrics (writes: HttpWrites): void {
+    const { meter } = this.#runtime
+    meter.gauge('catenary_http_connections', 'Connections of HTTP clients', () => this.#connections.size)
+    meter.gauge(
+      'catenary_http_reads',
+      'Reads of HTTP clients that are in progress, or wait for records',
+      () => this.#openReads.size
+    )
+    meter.total(
+      'catenary_http_requests_total',
+      'Finished requests of HTTP clients, by method and status',
+      () => [...this.#requests.values()],
+      ['method', 'status']
+    )
+    meter.total(
+      'catenary_http_records_total',
+      'Records that HTTP clients have written or read',
+      () => new Map([['written', writes.records], ['read', this.#openReads.records]]),
+      'direction'
+    )
+  }
+}
+
+function handlersOf (reads: HttpReads, tokens: TokenReads, writes: HttpWrites): Handlers {
+  const description = Buffer.from(JSON.stringify(openApi))
+  const stream: Handlers['stream'] = {
+    GET: async call => await reads.get(call),
+    HEAD: async call => await reads.head(call),
+    POST: async call => await writes.post(call),
+    PUT: async call => await writes.put(call),
+    DELETE: async call => await writes.delete(call)
+  }
+
+  return {
+    stream,
+    records: stream,
+    record: { GET: async call => await tokens.record(call) },
+    proof: { GET: async call => await tokens.proof(call) },
+    'openapi.json': { GET: async ({ reply }) => await reply.send(200, { 'content-type': JSON_TYPE }, description) }
+  }
+}
+
+async function answerPreflight (route: Route, reply: Reply): Promise<void> {
+  const methods = ROUTES[route].join(', ')
+  await reply.send(204, {
+    allow: methods,
+    'access-control-allow-methods': methods,
+    'access-control-allow-headers': REQUEST_HEADERS.join(', '),
+    'access-control-max-age': PREFLIGHT_SECONDS
+  })
+}

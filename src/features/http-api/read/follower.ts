@@ -1,0 +1,196 @@
+/** One read at the end of each partition, which all live readers of that partition share. */
+import { onAbort } from '../../../base/abort.js'
+import { ClosedError } from '../../../base/errors.js'
+import { startHeightOf } from '../../../chain/index.js'
+import { PAGE_BYTES, weightOf } from './page.js'
+import type { Height, StreamId } from '../../../chain/index.js'
+import type { Partition } from '../../../client/partition.js'
+import type { HttpRuntime } from '../runtime.js'
+import type { Page } from './page.js'
+
+/** Pages, and a follower without readers, are kept this long for long polls that are on their way back, in ms. */
+export const RECENT_MS = 2_000
+/** the maximum number of recent pages of a partition */
+const RECENT_PAGES_MAX = 256
+
+type Runtime = Pick<HttpRuntime, 'clock' | 'events' | 'heads'>
+
+interface RecentPage extends Page {
+  /** the end of the previous page */
+  readonly from: Height
+  readonly bytes: number
+  readonly readMs: number
+}
+
+export class PartitionFollower {
+  /** the height after the last record that was read */
+  end: Height
+  /** true once the partition is locked, and all its records are read */
+  isClosed = false
+  /** the error that has ended the read */
+  failure: Error | undefined
+  readonly #runtime: Runtime
+  readonly #partition: Partition
+  readonly #stopping = new AbortController()
+  #recent: RecentPage[] = []
+  #recentBytes = 0
+  #waiting = new Set<() => void>()
+  #readers = 0
+  #usedMs = 0
+
+  constructor (runtime: Runtime, partition: Partition, from: Height) {
+    this.#runtime = runtime
+    this.#partition = partition
+    this.end = from
+    void this.#follow()
+  }
+
+  /** Counts a reader. Returns the function with which the reader leaves. */
+  join (): () => void {
+    this.#readers++
+
+    return () => {
+      this.#readers--
+      this.#usedMs = this.#runtime.clock.nowMs()
+    }
+  }
+
+  /** Returns the pages from a height on; undefined if some of them are no longer in memory, or were trimmed. */
+  pagesFrom (height: Height): readonly Page[] | undefined {
+    const head = this.#runtime.heads.of(this.#partition.id)
+    const isKept = height >= this.end || (head != null && height >= startHeightOf(head.descriptor))
+    if (!isKept || height < (this.#recent[0]?.from ?? this.end)) {
+      return undefined
+    }
+
+    return this.#recent.slice(this.#recent.findLastIndex(({ end }) => end <= height) + 1)
+  }
+
+  /** Returns true if the follower has begun at this height, or has recently read the record before it. */
+  continuesAt (height: Height): boolean {
+    return height === this.end || this.#recent.some(({ from }) => from === height)
+  }
+
+  /** Resolves when a page has arrived, the read has ended, or the signal has aborted. */
+  async changed (signal: AbortSignal): Promise<void> {
+    const { promise, resolve } = Promise.withResolvers<void>()
+    this.#waiting.add(resolve)
+    const stopListening = onAbort(signal, resolve)
+    await promise
+    stopListening()
+    this.#waiting.delete(resolve)
+  }
+
+  /** Drops old pages. Returns true if the follower has had no reader for as long. */
+  expire (): boolean {
+    const oldMs = this.#runtime.clock.nowMs() - RECENT_MS
+    while (this.#recent[0] != null && this.#recent[0].readMs <= oldMs) {
+      this.#dropOldest()
+    }
+
+    return this.#readers === 0 && this.#usedMs <= oldMs
+  }
+
+  dropPages (): void {
+    this.#recent = []
+    this.#recentBytes = 0
+  }
+
+  stop (): void {
+    this.#stopping.abort(new ClosedError('The node no longer follows the stream'))
+  }
+
+  async #follow (): Promise<void> {
+    try {
+      for await (
+        const batch of this.#partition.batches({ from: this.end, follow: true, signal: this.#stopping.signal })
+      ) {
+        this.#add([...batch.blocks()])
+      }
+      this.isClosed = true
+    } catch (err) {
+      this.failure = err as Error
+    }
+    this.#wake()
+  }
+
+  #add (blocks: Page['blocks']): void {
+    if (blocks.length === 0) {
+      return
+    }
+    const bytes = blocks.reduce((sum, block) => sum + weightOf(block), 0)
+    const from = this.end
+    this.end = blocks.at(-1)!.height + 1
+    while (
+      this.#recent.length >= RECENT_PAGES_MAX || (this.#recent.length > 0 && this.#recentBytes + bytes > PAGE_BYTES)
+    ) {
+      this.#dropOldest()
+    }
+    this.#recent.push({ blocks, from, end: this.end, bytes, readMs: this.#runtime.clock.nowMs(), encodings: new Map() })
+    this.#recentBytes += bytes
+    this.#wake()
+  }
+
+  #dropOldest (): void {
+    this.#recentBytes -= this.#recent.shift()!.bytes
+  }
+
+  #wake (): void {
+    const waiting = this.#waiting
+    this.#waiting = new Set()
+    for (const resolve of waiting) {
+      resolve()
+    }
+  }
+}
+
+export class PartitionFollowers {
+  readonly #runtime: Runtime
+  readonly #followers = new Map<StreamId, PartitionFollower>()
+  #stopExpiring: (() => void) | undefined
+
+  constructor (runtime: Runtime) {
+    this.#runtime = runtime
+    runtime.events.on('caches:drop', () => {
+      for (const follower of this.#followers.values()) {
+        follower.dropPages()
+      }
+    })
+  }
+
+  /** Returns a partition's follower, if it has one that works. */
+  find (partition: StreamId): PartitionFollower | undefined {
+    const follower = this.#followers.get(partition)
+
+    return follower?.failure == null ? follower : undefined
+  }
+
+  /** Returns a partition's follower, which the caller has to join immediately. A new one begins at `from`. */
+  of (partition: Partition, from: Height): PartitionFollower {
+    const follower = this.find(partition.id) ?? new PartitionFollower(this.#runtime, partition, from)
+    this.#followers.set(partition.id, follower)
+    this.#stopExpiring ??= this.#runtime.clock.every(RECENT_MS / 2, () => this.#expire())
+
+    return follower
+  }
+
+  stop (): void {
+    this.#stopExpiring?.()
+    for (const follower of this.#followers.values()) {
+      follower.stop()
+    }
+  }
+
+  #expire (): void {
+    for (const [partition, follower] of this.#followers) {
+      if (follower.expire()) {
+        follower.stop()
+        this.#followers.delete(partition)
+      }
+    }
+    if (this.#followers.size === 0) {
+      this.#stopExpiring?.()
+      this.#stopExpiring = undefined
+    }
+  }
+}

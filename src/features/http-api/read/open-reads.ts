@@ -1,0 +1,176 @@
+/**
+ * Decides what a response with records may still send. It ends the response when its login or its permission ends,
+ * and keeps erased records out of it.
+ */
+import { AnySignal, onAbort } from '../../../base/abort.js'
+import { ClosedError } from '../../../base/errors.js'
+import { isInAscending } from '../../../chain/heights.js'
+import { WAIT_MS } from '../runtime.js'
+import { useQuota } from '../server/waits.js'
+import type { Height, StreamId } from '../../../chain/index.js'
+import type { StreamBlock } from '../../../client/read/block.js'
+import type { Call } from '../call.js'
+import type { HttpRuntime } from '../runtime.js'
+import type { Streams, Target } from '../streams.js'
+import type { Page } from './page.js'
+
+/** Encoding and sending more than this is long work, which rests while the node has writers, in bytes. */
+const LONG_BYTES = 256 * 1024
+
+export class OpenRead {
+  readonly call: Call
+  readonly partition: StreamId
+  /** the number of records that were encoded for the client */
+  records = 0
+  readonly #runtime: HttpRuntime
+  readonly #streams: Streams
+  readonly #target: Target
+  readonly #ending: AnySignal
+  /** the catalog's height at which the last erasure of this partition became due */
+  #lastDue: Height | undefined
+
+  constructor (runtime: HttpRuntime, streams: Streams, call: Call, target: Target, partition: StreamId) {
+    this.#runtime = runtime
+    this.#streams = streams
+    this.call = call
+    this.#target = target
+    this.partition = partition
+    this.#ending = new AnySignal(call.reply.signal)
+    this.#lastDue = runtime.catalog.lastDue.get(partition)
+  }
+
+  /** aborts with the reason why the response has to end */
+  get signal (): AbortSignal {
+    return this.#ending.signal
+  }
+
+  /**
+   * Waits until the client is within its quota, and counts bytes.
+   *
+   * @throws {QuotaError} before the response has begun
+   */
+  async charge (bytes: number): Promise<void> {
+    const { caller, reply } = this.call
+    if (this.#runtime.access.rates.isBounded) {
+      const waitMs = reply.status == null ? WAIT_MS : Infinity
+      const use = { caller, stream: this.partition, used: { bytes, blocks: 0 }, waitMs, signal: this.signal }
+      await useQuota(this.#runtime, { ...use, right: 'read' })
+    }
+  }
+
+  /**
+   * Calls `send` once the client's quota and its share of the node's time allow these bytes. `send` has to encode and
+   * write them before it awaits anything, because an erasure can only reach bytes that are written.
+   */
+  async inTurn (bytes: number, send: () => Promise<void>): Promise<void> {
+    const { admission, catchUpGate } = this.#runtime
+    await this.charge(bytes)
+    await catchUpGate.passed()
+    await admission.slice(this.call.lane, { bytes, isLong: () => bytes > LONG_BYTES }, async () => {
+      this.signal.throwIfAborted()
+      await send()
+    })
+  }
+
+  /** Returns a page's encoding, without erased records. Readers share the encodings of a shared page. */
+  encode (page: Page, format: string, encode: (blocks: readonly StreamBlock[]) => Uint8Array): Uint8Array {
+    const key = `${format} ${this.#runtime.catalog.lastDue.get(this.partition)}`
+    const bytes = page.encodings?.get(key) ?? encode(page.blocks.filter(({ height }) => !this.isErased(height)))
+    page.encodings?.set(key, bytes)
+    this.records += page.blocks.length
+
+    return bytes
+  }
+
+  isErased (height: Height): boolean {
+    const due = this.#runtime.catalog.dueErasures(this.partition)
+
+    return due != null && isInAscending(due, height)
+  }
+
+  /** Applies the present permissions and erasures. */
+  check (): void {
+    const { caller, reply } = this.call
+    const lastDue = this.#runtime.catalog.lastDue.get(this.partition)
+    if (lastDue !== this.#lastDue && reply.hasUnsent) {
+      reply.cutOff()
+    }
+    this.#lastDue = lastDue
+    const refusal = this.#streams.whyNot(caller, this.#target, 'read')
+    if (refusal != null) {
+      this.end(refusal)
+    }
+  }
+
+  /** Ends the read. The client doesn't get what it hasn't accepted yet. */
+  end (reason: Error): void {
+    this.#ending.abort(reason)
+    if (this.call.reply.hasUnsent) {
+      this.call.reply.cutOff()
+    }
+  }
+}
+
+export class OpenReads {
+  /** the number of records that finished reads have got */
+  #records = 0
+  readonly #runtime: HttpRuntime
+  readonly #streams: Streams
+  readonly #reads = new Set<OpenRead>()
+  #stopWatching = (): void => {}
+  #stopped: Error | undefined
+
+  constructor (runtime: HttpRuntime, streams: Streams) {
+    this.#runtime = runtime
+    this.#streams = streams
+  }
+
+  get size (): number {
+    return this.#reads.size
+  }
+
+  /** the number of records that all reads have got */
+  get records (): number {
+    return [...this.#reads].reduce((sum, { records }) => sum + records, this.#records)
+  }
+
+  start (): void {
+    // The signal aborts at each change of the catalog, and when a grant expires.
+    this.#stopWatching = onAbort(this.#runtime.access.unchanged, () => {
+      this.start()
+      for (const read of this.#reads) {
+        read.check()
+      }
+    })
+  }
+
+  stop (): void {
+    this.#stopWatching()
+    this.#stopped = new ClosedError('The node is stopping. Repeat the request')
+    for (const read of this.#reads) {
+      read.end(this.#stopped)
+    }
+  }
+
+  /** Runs a read of one partition of a target. */
+  async run (call: Call, target: Target, partition: StreamId, send: (read: OpenRead) => Promise<void>): Promise<void> {
+    const { clock } = this.#runtime
+    if (this.#stopped != null) {
+      throw this.#stopped
+    }
+    const read = new OpenRead(this.#runtime, this.#streams, call, target, partition)
+    const leftMs = call.caller.untilMs - clock.nowMs()
+    const disarm = leftMs === Infinity ? undefined : clock.after(leftMs + 1, () => read.check())
+    this.#reads.add(read)
+    try {
+      read.check()
+      await send(read)
+    } catch (err) {
+      throw read.signal.aborted ? read.signal.reason : err
+    } finally {
+      disarm?.()
+      this.#reads.delete(read)
+      this.#records += read.records
+    }
+  }
+}

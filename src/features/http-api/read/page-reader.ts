@@ -1,0 +1,196 @@
+/** Reads the records of one response. Nothing queues for a slow client, because each page is read when it is needed. */
+import { TrimmedError } from '../../../base/errors.js'
+import { matches, RecordTerms } from '../../../chain/selector.js'
+import { RESERVED_BYTES_PER_PEER } from '../../logins/server/request-memory.js'
+import { reserveMemory } from '../server/waits.js'
+import { PAGE_BYTES, weightOf } from './page.js'
+import type { Clock } from '../../../base/clock.js'
+import type { Height } from '../../../chain/index.js'
+import type { Selector } from '../../../chain/selector.js'
+import type { Partition } from '../../../client/partition.js'
+import type { StreamBlock } from '../../../client/read/block.js'
+import type { RequestMemory } from '../../logins/server/request-memory.js'
+import type { PartitionFollower, PartitionFollowers } from './follower.js'
+import type { Delivery, Page } from './page.js'
+import type { PartitionEnd } from './partition-end.js'
+
+/** the memory that a read of old records reserves, for its page and for what the nodes have sent ahead */
+const READ_BYTES = RESERVED_BYTES_PER_PEER
+
+/** Where a read begins. `start` is the oldest record that remains. */
+export type Start = Height | 'start'
+
+export interface PageReaderOptions {
+  readonly partition: Partition
+  /** undefined for all records */
+  readonly selector: Selector | undefined
+  /** as in an offset */
+  readonly horizon: Height
+  /** the client for which memory is reserved */
+  readonly client: string
+  readonly memory: RequestMemory
+  readonly followers: PartitionFollowers
+  readonly clock: Clock
+  readonly signal: AbortSignal
+}
+
+export class PageReader {
+  readonly #options: PageReaderOptions
+
+  constructor (options: PageReaderOptions) {
+    this.#options = options
+  }
+
+  /**
+   * Yields the records up to an end, in at least one delivery. Only the last delivery is up to date.
+   *
+   * @throws {TrimmedError} {@link MissedDeletesError} if the reader would miss records
+   */
+  async *upTo (
+    start: Start,
+    { height, isClosed }: Pick<PartitionEnd, 'height' | 'isClosed'>
+  ): AsyncGenerator<Delivery> {
+    const { selector } = this.#options
+    const end = start === 'start' ? height : Math.max(start, height)
+    // A search always runs, because the nodes have to check its selector.
+    if (selector == null && end === (start === 'start' ? 0 : start)) {
+      yield { pages: [], end, isUpToDate: true, isClosed }
+      return
+    }
+    const release = await reserveRead(this.#options)
+    try {
+      let blocks: StreamBlock[] = []
+      let bytes = 0
+      for await (const batch of this.#batches(start, end)) {
+        for (const block of batch) {
+          if (bytes >= PAGE_BYTES) {
+            yield deliveryOf({ blocks, end: blocks.at(-1)!.height + 1 }, false)
+            blocks = []
+            bytes = 0
+          }
+          blocks.push(block)
+          bytes += weightOf(block)
+        }
+      }
+      yield { ...deliveryOf({ blocks, end }, true), isClosed }
+    } finally {
+      release()
+    }
+  }
+
+  /**
+   * Yields new records as they arrive, until the partition is locked or `waiting` aborts. A delivery may have no
+   * records, if none of the new ones is selected.
+   */
+  async *follow (from: Height, waiting: AbortSignal): AsyncGenerator<Delivery> {
+    const { followers, partition } = this.#options
+    const follower = followers.of(partition, from)
+    const leave = follower.join()
+    try {
+      for (let position = from; !waiting.aborted;) {
+        if (position < follower.end) {
+          position = yield* this.#catchUpWith(follower, position)
+        } else if (follower.failure != null) {
+          throw follower.failure
+        } else if (follower.isClosed) {
+          yield { pages: [], end: position, isUpToDate: true, isClosed: true }
+          return
+        } else {
+          await follower.changed(waiting)
+        }
+      }
+    } finally {
+      leave()
+    }
+  }
+
+  /** Returns the height of the first of the last `count` records below `end`, or `end` if there is none. */
+  async heightOfLast (count: number, end: Height): Promise<Height> {
+    const { selector } = this.#options
+    const range = { last: count, until: end, limit: 1, fresh: true }
+    const release = await reserveRead(this.#options)
+    try {
+      for await (const batch of this.#read(selector, range)) {
+        const [first] = batch
+        if (first != null) {
+          return first.height
+        }
+      }
+      return end
+    } finally {
+      release()
+    }
+  }
+
+  /** Yields what the follower has read beyond a position, and returns the position after that. */
+  async *#catchUpWith (follower: PartitionFollower, position: Height): AsyncGenerator<Delivery, Height> {
+    const { end } = follower
+    const pages = follower.pagesFrom(position)
+    if (pages == null) {
+      yield* this.upTo(position, { height: end, isClosed: false })
+    } else {
+      yield { pages: pages.map(page => this.#wantedOf(page, position)), end, isUpToDate: true, isClosed: false }
+    }
+
+    return end
+  }
+
+  #wantedOf (page: Page, from: Height): Page {
+    const { selector } = this.#options
+    if (selector == null && page.blocks[0]!.height >= from) {
+      return page
+    }
+    const blocks = page.blocks.filter(({ height, data }) =>
+      height >= from && (selector == null || matches(selector, new RecordTerms(data)))
+    )
+
+    return { blocks, end: page.end }
+  }
+
+  async *#batches (start: Start, end: Height): AsyncGenerator<Iterable<StreamBlock>> {
+    const { selector, horizon } = this.#options
+    // Without `fresh`, a read could end early while the stream has no master, and the response would skip the rest.
+    const range = { from: start, until: end, horizon, fresh: true }
+    let hasBegun = false
+    try {
+      for await (const batch of this.#read(selector, range)) {
+        hasBegun = true
+        yield batch
+      }
+    } catch (err) {
+      if (!(err instanceof TrimmedError) || selector == null || hasBegun) {
+        throw err
+      }
+      // Unlike a search, a plain read only fails if the trimmed heights had a record, and not just seals.
+      yield* this.#read(undefined, { ...range, until: err.height })
+      yield* this.#read(selector, { ...range, from: err.height, until: Math.max(end, err.height) })
+    }
+  }
+
+  async *#read (
+    selector: Selector | undefined,
+    range: Parameters<Partition['select']>[1]
+  ): AsyncGenerator<Iterable<StreamBlock>> {
+    const { partition, signal } = this.#options
+    if (selector == null) {
+      for await (const batch of partition.batches({ ...range, signal })) {
+        yield batch.blocks()
+      }
+    } else {
+      for await (const { blocks } of partition.select(selector, range, signal)) {
+        yield blocks
+      }
+    }
+  }
+}
+
+/** Reserves the memory for a read of old records, and returns the function that releases it. */
+export async function reserveRead (
+  { memory, client, clock, signal }: Pick<PageReaderOptions, 'memory' | 'client' | 'clock' | 'signal'>
+): Promise<() => void> {
+  return await reserveMemory(memory, { client, bytes: READ_BYTES }, clock, signal)
+}
+
+function deliveryOf (page: Page, isUpToDate: boolean): Delivery {
+  return { pages: [page], end: page.end, isUpToDate, isClosed: false }
+}

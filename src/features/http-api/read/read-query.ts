@@ -1,0 +1,82 @@
+/** The parameters of a read. */
+import { InvalidArgumentError } from '../../../base/errors.js'
+import { shown } from '../../../base/options.js'
+import { onlyGiven } from '../../../base/undefined-options.js'
+import { selectionOf } from '../../../client/selection.js'
+import { headerOf, headerParameters, parameterOf } from '../call.js'
+import type { Selection } from '../../../client/selection.js'
+import type { Call } from '../call.js'
+
+/** the offset of the oldest record that remains */
+export const START = '-1'
+/** the offset of the present end */
+export const NOW = 'now'
+/** the maximum of `last` and `limit` */
+export const COUNT_MAX = 100_000
+
+export interface ReadQuery {
+  readonly live: 'sse' | 'long-poll' | undefined
+  readonly offset: string
+  /** true if the offset is the id of the last event that a browser has got */
+  readonly isResumed: boolean
+  readonly cursor: string | undefined
+  readonly selection: Selection | undefined
+  /** a height, a time or a token. Like `last`, it only counts with the offset `START` */
+  readonly from: string | undefined
+  readonly last: number | undefined
+  readonly limit: number | undefined
+}
+
+/** @throws {InvalidArgumentError} naming the parameter */
+export function readQueryOf (call: Call): ReadQuery {
+  const live = parameterOf(call, 'live')
+  const offset = parameterOf(call, 'offset')
+  const from = parameterOf(call, 'from')
+  const last = countOf(call, 'last')
+  const limit = countOf(call, 'limit')
+  if (live != null && live !== 'sse' && live !== 'long-poll') {
+    throw new InvalidArgumentError(`The parameter live is ${shown(live)}, and must be sse or long-poll`)
+  }
+  if (live != null && offset == null) {
+    throw new InvalidArgumentError(
+      'A live read needs an offset. Use offset=-1 for all records, or offset=now for new ones'
+    )
+  }
+  if (live === 'sse' && limit != null) {
+    throw new InvalidArgumentError("live=sse and limit can't be combined. Close the connection when you have enough")
+  }
+  if (from != null && last != null) {
+    throw new InvalidArgumentError("from and last can't be combined, because each sets where the read starts")
+  }
+  const lastEventId = live === 'sse' ? headerOf(call, 'last-event-id') : undefined
+
+  return {
+    live,
+    offset: lastEventId ?? offset ?? START,
+    isResumed: lastEventId != null,
+    cursor: parameterOf(call, 'cursor'),
+    selection: selectionIn(call),
+    from,
+    last,
+    limit
+  }
+}
+
+function selectionIn (call: Call): Selection | undefined {
+  const key = parameterOf(call, 'key')
+  const headers = headerParameters(call)
+  if (key == null && headers.length === 0) {
+    return undefined
+  }
+
+  return selectionOf(onlyGiven({ key, headers: headers.length === 0 ? undefined : headers }), 'The query')
+}
+
+function countOf (call: Call, name: string): number | undefined {
+  const text = parameterOf(call, name)
+  if (text != null && !(/^[1-9]\d*$/.test(text) && Number(text) <= COUNT_MAX)) {
+    throw new InvalidArgumentError(`The parameter ${name} is ${shown(text)}, and must be 1 to ${COUNT_MAX}`)
+  }
+
+  return text == null ? undefined : Number(text)
+}

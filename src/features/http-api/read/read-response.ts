@@ -1,0 +1,235 @@
+/** Sends records in one of the protocol's three ways: up to the end, as a long poll, or as server-sent events. */
+import { createHash } from 'node:crypto'
+import { AnySignal } from '../../../base/abort.js'
+import { ClosedError } from '../../../base/errors.js'
+import { headerOf } from '../call.js'
+import { formatOffset } from '../format/offset.js'
+import { statusOf } from '../problem.js'
+import { hasRecords } from './page.js'
+import { positionHeaders } from './partition-end.js'
+import type { Clock } from '../../../base/clock.js'
+import type { Height } from '../../../chain/index.js'
+import type { BodyFormat } from '../format/body-format.js'
+import type { ResponseHeaders } from '../problem.js'
+import type { OpenRead } from './open-reads.js'
+import type { Delivery, Page } from './page.js'
+
+/** how long a long poll waits for a record, in ms */
+export const LONG_POLL_MS = 15_000
+/** how often a stream of events gets a comment, in ms. nginx ends a response after 60 s of silence */
+export const HEARTBEAT_MS = 15_000
+const HEARTBEAT = Buffer.from(':\n\n')
+/** The protocol's cursors count intervals of 20 s since this day. They keep caches from answering a poll twice. */
+const CURSORS_BEGAN_MS = Date.UTC(2024, 9, 9)
+const CURSOR_INTERVAL_MS = 20_000
+const ETAG_CHARACTERS = 22
+const WAITED = new ClosedError('The long poll has waited long enough')
+
+type Position = Omit<Delivery, 'pages'>
+
+export interface ReadResponseOptions {
+  readonly read: OpenRead
+  readonly format: BodyFormat
+  /** as in an offset */
+  readonly horizon: Height
+  /** the cursor that the client has sent */
+  readonly cursor: string | undefined
+  readonly clock: Clock
+}
+
+export class ReadResponse {
+  readonly #options: ReadResponseOptions
+
+  constructor (options: ReadResponseOptions) {
+    this.#options = options
+  }
+
+  /**
+   * Sends all deliveries as one body, because the protocol's clients only read one response unless they are live.
+   *
+   * @param last - the position after the last delivery
+   */
+  async sendAll (deliveries: AsyncIterable<Delivery> | Iterable<Delivery>, last: Position): Promise<void> {
+    const { read, format } = this.#options
+    const { reply } = read.call
+    const { opening, separator, closing } = format.punctuation
+    const headers = { 'content-type': format.mediaType, ...this.#headersAt(last) }
+    let isEmpty = true
+    for await (const delivery of deliveries) {
+      if (delivery.end >= last.end && reply.status == null) {
+        await read.inTurn(bytesOf(delivery), async () => await this.#sendTagged(headers, this.#bodyOf(delivery)))
+        return
+      }
+      await read.inTurn(bytesOf(delivery), async () => {
+        const parts: Uint8Array[] = []
+        if (reply.status == null) {
+          reply.begin(200, headers)
+          parts.push(opening)
+        }
+        for (const encoded of this.#encode(delivery).filter(({ length }) => length > 0)) {
+          parts.push(...isEmpty ? [encoded] : [separator, encoded])
+          isEmpty = false
+        }
+        await reply.write(parts)
+      })
+    }
+    await reply.end(closing)
+  }
+
+  /**
+   * Sends the first delivery that has records, or else the position after the wait.
+   *
+   * @param follow - yields at least one delivery, and stops waiting for further ones when its signal aborts
+   */
+  async sendFirst (follow: (waiting: AbortSignal) => AsyncIterable<Delivery>, limit = Infinity): Promise<void> {
+    const { read, format, clock } = this.#options
+    const { reply } = read.call
+    const waiting = new AnySignal(read.signal)
+    const disarm = clock.after(LONG_POLL_MS, () => waiting.abort(WAITED))
+    let last: Delivery | undefined
+    try {
+      for await (const delivery of follow(waiting.signal)) {
+        last = delivery
+        if (hasRecords(delivery)) {
+          const first = firstOf(delivery, limit)
+          const headers = { 'content-type': format.mediaType, ...this.#liveHeadersAt(first) }
+          await read.inTurn(bytesOf(first), async () => await reply.send(200, headers, this.#bodyOf(first)))
+          return
+        }
+      }
+    } finally {
+      disarm()
+      waiting.release()
+    }
+    // A stopping node answers as if the time were over, so that the client simply polls again.
+    if (!(read.signal.reason instanceof ClosedError)) {
+      read.signal.throwIfAborted()
+    }
+    await reply.send(204, this.#liveHeadersAt(last!))
+  }
+
+  /** Sends each delivery as events. After an error it ends cleanly, and the client's next request gets the reason. */
+  async sendEvents (deliveries: AsyncIterable<Delivery>): Promise<void> {
+    const { read, clock } = this.#options
+    const { reply } = read.call
+    const stopHeartbeat = clock.every(HEARTBEAT_MS, () => {
+      if (reply.status != null && !reply.hasUnsent) {
+        reply.write([HEARTBEAT]).catch(() => {/* the read's signal reports the end of the connection */})
+      }
+    })
+    let wasUpToDate = false
+    try {
+      for await (const delivery of deliveries) {
+        if (!wasUpToDate || delivery.isClosed || hasRecords(delivery)) {
+          await read.inTurn(bytesOf(delivery), async () => await this.#writeEvents(delivery))
+        }
+        wasUpToDate = delivery.isUpToDate
+      }
+    } catch (err) {
+      if (reply.status == null || statusOf(err) === 500) {
+        throw err
+      }
+    } finally {
+      stopHeartbeat()
+    }
+    await reply.end()
+  }
+
+  async #writeEvents (delivery: Delivery): Promise<void> {
+    const { read, format } = this.#options
+    const { reply } = read.call
+    if (reply.status == null) {
+      reply.begin(200, {
+        'content-type': 'text/event-stream',
+        'cache-control': 'no-store, no-cache',
+        'x-accel-buffering': 'no',
+        ...format.needsBase64 ? { 'stream-sse-data-encoding': 'base64' } : {}
+      })
+    }
+    const pages = delivery.pages.filter(({ blocks }) => blocks.length > 0)
+    const parts: Uint8Array[] = []
+    for (const page of pages) {
+      const position = page === pages.at(-1) ? delivery : { end: page.end, isUpToDate: false, isClosed: false }
+      const event = read.encode(page, `event ${format.hasEnvelopes}`, blocks => format.encodeEvent(blocks))
+      // The event with the records has the id too, so that a browser never gets them again.
+      parts.push(event, Buffer.from(`id:${this.#offsetAt(position)}\n\n${this.#controlEvent(position)}`))
+    }
+    await reply.write(pages.length === 0 ? [Buffer.from(this.#controlEvent(delivery))] : parts)
+  }
+
+  #controlEvent (position: Position): string {
+    const offset = this.#offsetAt(position)
+    const control = {
+      streamNextOffset: offset,
+      streamCursor: position.isClosed ? undefined : this.#nextCursor(),
+      streamClosed: position.isClosed || undefined,
+      upToDate: position.isUpToDate || undefined
+    }
+
+    return `event: control\ndata:${JSON.stringify(control)}\nid:${offset}\n\n`
+  }
+
+  /** The tag is a hash of the response, so it changes with an erasure or a compaction. */
+  async #sendTagged (headers: ResponseHeaders, body: Buffer): Promise<void> {
+    const { call } = this.#options.read
+    const hash = createHash('sha256').update(JSON.stringify(headers)).update(body).digest('base64url')
+    const etag = `"${hash.slice(0, ETAG_CHARACTERS)}"`
+    if (headerOf(call, 'if-none-match')?.includes(etag) === true) {
+      await call.reply.send(304, { ...headers, etag })
+    } else {
+      await call.reply.send(200, { ...headers, etag }, body)
+    }
+  }
+
+  #bodyOf (delivery: Delivery): Buffer {
+    return this.#options.format.bodyOf(this.#encode(delivery))
+  }
+
+  #encode ({ pages }: Delivery): Uint8Array[] {
+    const { read, format } = this.#options
+
+    return pages.map(page => read.encode(page, `body ${format.hasEnvelopes}`, blocks => format.encode(blocks)))
+  }
+
+  #offsetAt ({ end }: Position): string {
+    const { read, horizon } = this.#options
+
+    return formatOffset(read.partition, { height: end, horizon })
+  }
+
+  #headersAt ({ end, isUpToDate, isClosed }: Position): ResponseHeaders {
+    const { read, horizon } = this.#options
+
+    return {
+      ...positionHeaders({ id: read.partition }, { height: end, horizon, isClosed }),
+      ...isUpToDate ? { 'stream-up-to-date': 'true' } : {}
+    }
+  }
+
+  #liveHeadersAt (position: Position): ResponseHeaders {
+    return { ...this.#headersAt(position), ...position.isClosed ? {} : { 'stream-cursor': this.#nextCursor() } }
+  }
+
+  #nextCursor (): string {
+    const { cursor = '', clock } = this.#options
+    const interval = Math.floor((clock.nowMicros() / 1000 - CURSORS_BEGAN_MS) / CURSOR_INTERVAL_MS)
+
+    return String(Math.max(interval, /^\d{1,15}$/.test(cursor) ? Number(cursor) + 1 : 0))
+  }
+}
+
+/** Returns the bytes that count against a reader's quota. */
+export function bytesOf ({ pages }: Delivery): number {
+  return pages.reduce((sum, { blocks }) => blocks.reduce((bytes, { data }) => bytes + data.length, sum), 0)
+}
+
+/** Returns a delivery's first `limit` records. */
+export function firstOf (delivery: Delivery, limit: number): Delivery {
+  if (delivery.pages.reduce((count, { blocks }) => count + blocks.length, 0) <= limit) {
+    return delivery
+  }
+  const blocks = delivery.pages.flatMap(page => page.blocks).slice(0, limit)
+  const page: Page = { blocks, end: blocks.at(-1)!.height + 1 }
+
+  return { pages: [page], end: page.end, isUpToDate: false, isClosed: false }
+}

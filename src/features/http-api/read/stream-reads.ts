@@ -1,0 +1,191 @@
+/** Answers GET and HEAD for a stream. */
+import { InvalidArgumentError } from '../../../base/errors.js'
+import { partitionOfKey } from '../../../chain/partitioner.js'
+import { checkPlacedKeys } from '../../../protocols/find/service.js'
+import { BodyFormat, mediaTypeOf } from '../format/body-format.js'
+import { parseOffset } from '../format/offset.js'
+import { demandOnePartition } from '../streams.js'
+import { PageReader } from './page-reader.js'
+import { checkOffset, endOf, positionHeaders } from './partition-end.js'
+import { NOW, readQueryOf, START } from './read-query.js'
+import { bytesOf, firstOf, ReadResponse } from './read-response.js'
+import type { Height, StreamId } from '../../../chain/index.js'
+import type { Partition } from '../../../client/partition.js'
+import type { RequestMemory } from '../../logins/server/request-memory.js'
+import type { Call } from '../call.js'
+import type { Offset } from '../format/offset.js'
+import type { HttpRuntime } from '../runtime.js'
+import type { Streams, Target } from '../streams.js'
+import type { PartitionFollowers } from './follower.js'
+import type { OpenRead, OpenReads } from './open-reads.js'
+import type { Delivery } from './page.js'
+import type { Start } from './page-reader.js'
+import type { PartitionEnd } from './partition-end.js'
+import type { ReadQuery } from './read-query.js'
+
+type KnownEnd = Pick<PartitionEnd, 'height' | 'horizon' | 'isClosed'>
+
+export interface ReadParts {
+  readonly streams: Streams
+  readonly openReads: OpenReads
+  readonly followers: PartitionFollowers
+  /** the memory for reads of old records */
+  readonly memory: RequestMemory
+}
+
+export class HttpReads {
+  readonly #runtime: HttpRuntime
+  readonly #parts: ReadParts
+
+  constructor (runtime: HttpRuntime, parts: ReadParts) {
+    this.#runtime = runtime
+    this.#parts = parts
+  }
+
+  async head (call: Call): Promise<void> {
+    const { streams } = this.#parts
+    const { caller, name, reply } = call
+    const query = readQueryOf(call)
+    const target = await streams.find(caller, name, 'find')
+    const partition = await streams.openPartition(this.#partitionOf(target, query))
+    const end = await endOf(this.#runtime, partition, reply.signal)
+    const type = mediaTypeOf(partition.settings, call.hasEnvelopes)
+    await reply.send(200, { 'content-type': type, ...positionHeaders(partition, end) })
+  }
+
+  async get (call: Call): Promise<void> {
+    const { streams, openReads } = this.#parts
+    const query = readQueryOf(call)
+    const target = await streams.find(call.caller, call.name, 'read')
+    const id = this.#partitionOf(target, query)
+    await openReads.run(call, target, id, async read => await this.#send(read, await streams.openPartition(id), query))
+  }
+
+  #partitionOf (target: Target, { selection }: ReadQuery): StreamId {
+    const { streams } = this.#parts
+    const [key] = selection?.keys ?? []
+    if (target.partitions === 1 || key == null) {
+      demandOnePartition(target, 'An offset', ', or give a key')
+      return target.id
+    }
+    const id = streams.partitionOf(target, partitionOfKey(key, target.partitions))
+    checkPlacedKeys([target.id, id].map(one => ({ settings: streams.settingsOf(one) })))
+
+    return id
+  }
+
+  async #send (read: OpenRead, partition: Partition, query: ReadQuery): Promise<void> {
+    const { followers, memory } = this.#parts
+    const { clock } = this.#runtime
+    const { call, signal } = read
+    const offset = query.offset === START || query.offset === NOW ? undefined : parseOffset(query.offset, partition.id)
+    await read.charge(0) // A client that is over its quota must not cause any work.
+    const end = await this.#endFor(partition, query, offset, signal)
+    const { horizon } = offset ?? end
+    const selector = query.selection?.selector
+    const { client } = call.caller
+    const reader = new PageReader({ partition, selector, horizon, client, memory, followers, clock, signal })
+    const start = offset?.height ?? await startOf(query, partition, reader, end, signal)
+    const format = new BodyFormat(partition.settings, call.hasEnvelopes)
+    const response = new ReadResponse({ read, format, horizon, cursor: query.cursor, clock })
+    const until = start === 'start' ? end.height : Math.max(start, end.height)
+
+    const follow = async function* (waiting: AbortSignal): AsyncGenerator<Delivery> {
+      yield* reader.upTo(start, end)
+      if (!end.isClosed) {
+        yield* reader.follow(until, waiting)
+      }
+    }
+    if (query.isResumed && end.isClosed && start === until) {
+      await call.reply.send(204) // Only this status keeps a browser from connecting again.
+    } else if (query.live === 'sse') {
+      await response.sendEvents(follow(signal))
+    } else if (query.live === 'long-poll') {
+      await response.sendFirst(follow, query.limit)
+    } else if (query.limit == null) {
+      await response.sendAll(reader.upTo(start, end), { end: until, isUpToDate: true, isClosed: end.isClosed })
+    } else {
+      await sendLimited({ read, reader, response }, start, end, query.limit)
+    }
+  }
+
+  /** Returns the end up to which a read goes before it waits, and checks the read's offset. */
+  async #endFor (
+    partition: Partition,
+    { live, selection }: ReadQuery,
+    offset: Offset | undefined,
+    signal: AbortSignal
+  ): Promise<KnownEnd> {
+    // A long poll within what the follower has just read needs no request to other nodes.
+    const follower = live === 'long-poll' && selection == null ? this.#parts.followers.find(partition.id) : undefined
+    if (offset != null && follower?.continuesAt(offset.height) === true) {
+      return { ...offset, isClosed: false }
+    }
+    const end = await endOf(this.#runtime, partition, signal)
+    if (offset != null) {
+      await checkOffset(partition, offset, end, signal)
+    }
+
+    return end
+  }
+}
+
+/** Returns where a read without an exact offset begins. */
+async function startOf (
+  { offset, from, last }: ReadQuery,
+  partition: Partition,
+  reader: PageReader,
+  end: KnownEnd,
+  signal: AbortSignal
+): Promise<Start> {
+  if (offset === NOW) {
+    return end.height
+  }
+  if (last != null) {
+    return await reader.heightOfLast(last, end.height)
+  }
+  if (from == null || from === 'start') {
+    return 'start'
+  }
+  if (!/^\d+$/.test(from)) {
+    return await partition.heightOf(from, { signal })
+  }
+  if (Number(from) > end.height) {
+    throw new InvalidArgumentError(
+      `from is the height ${from}, but the stream ends at ${end.height}. Give a time as 2030-01-31T12:00Z`
+    )
+  }
+
+  return Number(from)
+}
+
+/**
+ * Sends at most `limit` records. The response's headers have the offset after its last record, so records that need
+ * several pages are read twice.
+ */
+async function sendLimited (
+  { read, reader, response }: { readonly read: OpenRead, readonly reader: PageReader, readonly response: ReadResponse },
+  start: Start,
+  end: KnownEnd,
+  limit: number
+): Promise<void> {
+  let left = limit
+  let last: Omit<Delivery, 'pages'> | undefined
+  for await (const delivery of reader.upTo(start, end)) {
+    const { pages, ...position } = firstOf(delivery, left)
+    const count = pages[0]?.blocks.length ?? 0
+    const isLast = count === left || delivery.isUpToDate
+    if (isLast && last == null) {
+      await response.sendAll([{ pages, ...position }], position)
+      return
+    }
+    last = position
+    left -= count
+    if (isLast) {
+      break
+    }
+    await read.charge(bytesOf(delivery))
+  }
+  const until: Height = last!.end
+  await response.sendAll(reader.upTo(start, { height: until, isClosed: false }), last!)
+}

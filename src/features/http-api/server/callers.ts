@@ -1,0 +1,239 @@
+/** Finds out who has sent a request. A login belongs to one request, because proxies share their connections. */
+import { createHmac } from 'node:crypto'
+import { BlockList, isIP } from 'node:net'
+import { ANONYMOUS } from '../../../access/users.js'
+import { addressGroupOf } from '../../../base/address-group.js'
+import { InvalidArgumentError } from '../../../base/errors.js'
+import { lruCache } from '../../../base/lru-cache.js'
+import { shown } from '../../../base/options.js'
+import { Turns } from '../../../base/turns.js'
+import { LoginError } from '../../logins/identity.js'
+import { HttpError } from '../problem.js'
+import type { IncomingHttpHeaders } from 'node:http'
+import type { Caller } from '../../../access/rights.js'
+import type { RatedClient } from '../../../access/user-quotas.js'
+import type { CatenaryError } from '../../../base/errors.js'
+import type { Identity, LoginClient } from '../../logins/identity.js'
+import type { HttpRuntime } from '../runtime.js'
+import type { HttpConnection } from './connections.js'
+
+/** how long a valid header `Authorization` isn't checked again, in ms. A password's hash takes about 3 ms */
+export const REMEMBERED_MS = 60_000
+const REMEMBERED_MAX = 16_384
+const SECRET_BYTES = 32
+const AUTHORIZATION = /^(basic|bearer) +([\w.~+/=-]+)$/i
+const NOT_LOGGED_IN: Login = { peer: ANONYMOUS, principal: ANONYMOUS, untilMs: Infinity }
+
+/** Where a request comes from. Behind a known proxy, that is the proxy's client. */
+export interface Sender {
+  readonly host: string
+  readonly isPrivate: boolean
+  readonly isProxied: boolean
+}
+
+interface Login extends Omit<Identity, 'lifetimeMs'> {
+  /** when the login ends, by the monotonic clock */
+  readonly untilMs: number
+}
+
+export interface HttpCaller extends Login, Sender, Caller, RatedClient {
+  readonly principal: string
+  /** names the client for fair shares of CPU time, memory and connections: its peer id, or its address */
+  readonly client: string
+}
+
+export class Callers {
+  readonly #runtime: Pick<HttpRuntime, 'authenticator' | 'clock'>
+  readonly #proxies: BlockList | undefined
+  /** Valid headers are remembered by a hash with this secret, so that no password stays in memory. */
+  readonly #secret: string
+  readonly #remembered = lruCache<string, { readonly login: Login, readonly checkedMs: number }>(REMEMBERED_MAX)
+  /** lets concurrent requests with one header wait for a single check */
+  readonly #checks = new Turns<string>()
+
+  /** @param proxies - IP addresses, and ranges such as `10.0.0.0/24` */
+  constructor (runtime: Pick<HttpRuntime, 'authenticator' | 'clock'>, proxies: readonly string[]) {
+    this.#runtime = runtime
+    this.#secret = runtime.clock.randomHex(SECRET_BYTES)
+    this.#proxies = proxies.length === 0 ? undefined : listOf(proxies)
+  }
+
+  /** @throws {InvalidArgumentError} if a proxy hasn't named its client */
+  senderOf ({ host, isPrivate }: HttpConnection, headers: IncomingHttpHeaders): Sender {
+    if (this.#proxies?.check(host, familyOf(host)) !== true) {
+      return { host, isPrivate, isProxied: false }
+    }
+    // The client can send this header too, so only the entry that the proxy has added counts.
+    const client = headers['x-forwarded-for']?.toString().split(',').at(-1)!.trim() ?? ''
+    if (isIP(client) === 0) {
+      throw new InvalidArgumentError(
+        `${host} is a proxy, so X-Forwarded-For must end with its client's IP address, and not with ${shown(client)}`
+      )
+    }
+
+    return { host: client, isPrivate: true, isProxied: true }
+  }
+
+  /** @throws {HttpError} if the login is wrong; {@link BusyError} if this node can't check it */
+  async identify (
+    connection: HttpConnection,
+    sender: Sender,
+    authorization: string | undefined,
+    signal: AbortSignal
+  ): Promise<HttpCaller> {
+    const login = authorization == null
+      ? this.#loginWithoutHeader(connection, sender)
+      : await this.#logIn(authorization, sender, signal)
+    const client = login.peer === ANONYMOUS ? addressGroupOf(sender.host) : login.peer
+
+    return { ...login, ...sender, client, clientId: '' }
+  }
+
+  /** Returns the error for a caller whose login has expired, or whose password was deleted, since it was checked. */
+  whyEnded (caller: HttpCaller): HttpError | undefined {
+    const { authenticator, clock } = this.#runtime
+    const { untilMs, password } = caller
+    const hasEnded = clock.nowMs() >= untilMs || (password != null && authenticator.passwords.wasDeleted(password))
+
+    return hasEnded ? this.unauthorized(caller, 'The login has ended. Log in again') : undefined
+  }
+
+  /** Returns the error that asks a client to log in. It never invites a password that a third party could read. */
+  unauthorized ({ isPrivate }: Sender, reason: string | CatenaryError): HttpError {
+    const { authenticator } = this.#runtime
+    const challenges = []
+    if (isPrivate && authenticator.allows('PLAIN')) {
+      challenges.push('Basic realm="catenary", charset="UTF-8"')
+    }
+    if (authenticator.tokens != null || challenges.length === 0) {
+      challenges.push('Bearer realm="catenary"')
+    }
+
+    return new HttpError(401, reason, { 'www-authenticate': challenges.join(', ') })
+  }
+
+  #loginWithoutHeader ({ socket, openedMs }: HttpConnection, sender: Sender): Login {
+    const { authenticator, clock } = this.#runtime
+    // A proxy's own certificate must not log its clients in.
+    const certified = sender.isProxied ? undefined : authenticator.certifiedBy(socket)
+    const login = certified == null ? NOT_LOGGED_IN : loginOf(certified, openedMs)
+    if (clock.nowMs() >= login.untilMs) {
+      const reason = 'The certificate has expired. Connect again with a new one'
+      throw new HttpError(401, reason, { ...this.unauthorized(sender, reason).headers, connection: 'close' })
+    }
+
+    return login
+  }
+
+  async #logIn (authorization: string, sender: Sender, signal: AbortSignal): Promise<Login> {
+    const { failures } = this.#runtime.authenticator
+    if (!sender.isPrivate) {
+      failures.count('HTTP clients that sent a login without TLS', sender.host)
+      throw new HttpError(
+        403,
+        'A login needs TLS, because a third party could read it. Use https. An operator enables that with --tls-cert, or names a proxy that ends TLS with --http-api-proxy'
+      )
+    }
+    const key = createHmac('sha256', this.#secret).update(authorization).digest('base64')
+    // The turn is per address, so that a wrong login from one address delays no other.
+    const turn = this.#checks.take([`${key} ${addressGroupOf(sender.host)}`])
+    try {
+      await turn.ready
+      signal.throwIfAborted()
+      return await this.#checkOrRecall(key, authorization, { host: sender.host, signal, leaving: signal })
+    } catch (err) {
+      if (!(err instanceof LoginError)) {
+        throw err
+      }
+      failures.count('HTTP clients whose login failed', `${sender.host}: ${err.detail}`)
+      throw this.unauthorized(sender, err.message)
+    } finally {
+      turn.end()
+    }
+  }
+
+  async #checkOrRecall (key: string, authorization: string, client: LoginClient): Promise<Login> {
+    const { authenticator: { passwords }, clock } = this.#runtime
+    const nowMs = clock.nowMs()
+    const known = this.#remembered.get(key)
+    if (known != null && nowMs < Math.min(known.checkedMs + REMEMBERED_MS, known.login.untilMs)) {
+      const { password } = known.login
+      if (password == null) {
+        return known.login
+      }
+      if (passwords.isUnchanged(password)) {
+        return loginOf(await passwords.checkAgain(password, client), nowMs)
+      }
+    }
+    const login = loginOf(await this.#check(authorization, client), nowMs)
+    this.#remembered.set(key, { login, checkedMs: nowMs })
+
+    return login
+  }
+
+  async #check (authorization: string, client: LoginClient): Promise<Identity> {
+    const [, scheme, credentials = ''] = AUTHORIZATION.exec(authorization) ?? []
+    if (scheme == null) {
+      throw new LoginError('Authorization must be Basic with a name and a password, or Bearer with a token')
+    }
+
+    return scheme.toLowerCase() === 'basic'
+      ? await this.#checkPassword(Buffer.from(credentials, 'base64'), client)
+      : await this.#checkToken(credentials)
+  }
+
+  async #checkPassword (credentials: Buffer, client: LoginClient): Promise<Identity> {
+    const { authenticator } = this.#runtime
+    if (!authenticator.allows('PLAIN')) {
+      throw new LoginError("This node accepts no passwords, because its --kafka-mechanism doesn't include PLAIN")
+    }
+    const at = credentials.indexOf(':')
+    if (at < 1 || at === credentials.length - 1) {
+      throw new LoginError('Basic needs a name, a colon and a password, in base64')
+    }
+
+    return await authenticator.passwords.check(
+      credentials.toString('utf8', 0, at),
+      credentials.subarray(at + 1),
+      client
+    )
+  }
+
+  async #checkToken (token: string): Promise<Identity> {
+    const { authenticator } = this.#runtime
+    if (authenticator.tokens == null || !authenticator.allows('OAUTHBEARER')) {
+      throw new LoginError('This node accepts no tokens. That needs --oauth-issuer, and the mechanism OAUTHBEARER')
+    }
+    const identity = await authenticator.tokens.check(token)
+    if (typeof identity === 'string') {
+      throw new LoginError(
+        "The token is invalid, or has expired. The node's log has the reason",
+        `invalid token: ${identity}`
+      )
+    }
+
+    return identity
+  }
+}
+
+function loginOf ({ lifetimeMs, ...identity }: Identity, sinceMs: number): Login {
+  return { ...identity, untilMs: sinceMs + lifetimeMs }
+}
+
+function listOf (ranges: readonly string[]): BlockList {
+  const list = new BlockList()
+  for (const range of ranges) {
+    const [address = '', bits] = range.split('/')
+    if (bits == null) {
+      list.addAddress(address, familyOf(address))
+    } else {
+      list.addSubnet(address, Number(bits), familyOf(address))
+    }
+  }
+
+  return list
+}
+
+function familyOf (address: string): 'ipv4' | 'ipv6' {
+  return isIP(address) === 6 ? 'ipv6' : 'ipv4'
+}

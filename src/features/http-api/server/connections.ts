@@ -1,0 +1,132 @@
+/** Bounds the connections of HTTP clients, and runs the requests of each connection one after the other. */
+import { addressGroupOf } from '../../../base/address-group.js'
+import { FairBoundedSet } from '../../../base/fair-bounded-set.js'
+import type { Socket } from 'node:net'
+import type { Clock } from '../../../base/clock.js'
+
+/** the maximum number of connections. Beyond it, the client with the most connections loses its oldest one */
+export const HTTP_CONNECTIONS_MAX = 10_000
+/** the maximum number of connections on which no client with any permission has sent a request */
+export const HTTP_STRANGERS_MAX = 512
+/**
+ * How long a connection may take to send the headers of its next request, in ms. Load balancers usually keep an idle
+ * connection for 60 s, and would lose a request if the node closed that connection first.
+ */
+export const IDLE_MS = 75_000
+/** the maximum number of requests that a client may send ahead of their responses */
+export const PIPELINED_MAX = 32
+/** The operating system tests a connection after this much silence, so that vanished readers are noticed, in ms. */
+const KEEPALIVE_MS = 30_000
+
+export interface HttpConnection {
+  readonly socket: Socket
+  /** the address of the client, or of its proxy */
+  readonly host: string
+  /** true if no third party can read what is sent: the connection uses TLS, or doesn't leave this machine */
+  readonly isPrivate: boolean
+  /** when it was opened, by the monotonic clock */
+  readonly openedMs: number
+}
+
+interface OpenConnection extends HttpConnection {
+  /** the request in progress, and those that wait for it */
+  readonly requests: Array<() => Promise<void>>
+  stopIdleTimer: () => void
+}
+
+export class HttpConnections {
+  readonly #clock: Clock
+  readonly #bySocket = new Map<Socket, OpenConnection>()
+  readonly #all = new FairBoundedSet<Socket>(HTTP_CONNECTIONS_MAX, 'oldest')
+  readonly #strangers = new FairBoundedSet<Socket>(HTTP_STRANGERS_MAX, 'newest')
+
+  constructor (clock: Clock) {
+    this.#clock = clock
+  }
+
+  get size (): number {
+    return this.#all.size
+  }
+
+  /** @param isStranger - true if the connection's client has no permission unless it logs in */
+  add (socket: Socket, isPrivate: boolean, isStranger: boolean): void {
+    const host = socket.remoteAddress ?? ''
+    const openedMs = this.#clock.nowMs()
+    const connection = { socket, host, isPrivate, openedMs, requests: [], stopIdleTimer: this.#closeWhenIdle(socket) }
+    this.#bySocket.set(socket, connection)
+    socket.setNoDelay(true)
+    socket.setKeepAlive(true, KEEPALIVE_MS)
+    socket.once('close', () => {
+      connection.stopIdleTimer()
+      this.#bySocket.delete(socket)
+      this.#all.delete(socket)
+      this.#strangers.delete(socket)
+    })
+    if (isStranger) {
+      this.#evict(this.#strangers.add(socket, addressGroupOf(host)))
+    }
+    this.#evict(this.#all.add(socket, addressGroupOf(host)))
+  }
+
+  /** Counts a connection for a client that has a permission, and has just sent a request on it. */
+  assign ({ socket }: HttpConnection, client: string): void {
+    const group = this.#all.groupOf(socket)
+    this.#strangers.delete(socket)
+    if (group != null && group !== client) {
+      this.#all.delete(socket)
+      this.#all.add(socket, client)
+    }
+  }
+
+  /** Calls `answer`, which must not reject, once the connection's earlier requests are answered. */
+  enqueue (socket: Socket, answer: (connection: HttpConnection) => Promise<void>): void {
+    const connection = this.#bySocket.get(socket)
+    if (connection == null || connection.requests.length > PIPELINED_MAX) {
+      socket.destroy()
+      return
+    }
+    connection.requests.push(async () => await answer(connection))
+    if (connection.requests.length === 1) {
+      void this.#answerAll(connection)
+    }
+  }
+
+  /** Resolves once no request is in progress, and closes each connection as soon as it has none. */
+  async drain (): Promise<void> {
+    await Promise.all([...this.#bySocket.keys()].map(async socket => {
+      await new Promise(resolve => {
+        socket.once('close', resolve)
+        this.enqueue(socket, async () => socket.destroySoon())
+      })
+    }))
+  }
+
+  closeAll (): void {
+    for (const socket of this.#bySocket.keys()) {
+      socket.destroy()
+    }
+  }
+
+  async #answerAll (connection: OpenConnection): Promise<void> {
+    const { requests, socket } = connection
+    connection.stopIdleTimer()
+    while (requests.length > 0 && !socket.destroyed) {
+      await requests[0]!()
+      requests.shift()
+    }
+    if (!socket.destroyed) {
+      connection.stopIdleTimer = this.#closeWhenIdle(socket)
+    }
+  }
+
+  #closeWhenIdle (socket: Socket): () => void {
+    return this.#clock.after(IDLE_MS, () => socket.destroy())
+  }
+
+  #evict (socket: Socket | undefined): void {
+    if (socket != null) {
+      this.#all.delete(socket)
+      socket.destroy()
+    }
+  }
+}

@@ -1,0 +1,159 @@
+/** Appends the records of a request that has no producer, and compares a repeat with what was written first. */
+import { TrimmedError } from '../../../base/errors.js'
+import { bytesEqual, decodeRecord, FRAME_BYTES_MAX, ID_HEADER, toHex } from '../../../chain/index.js'
+import { partitionOfKey } from '../../../chain/partitioner.js'
+import { ANY_HORIZON } from '../../../client/read/stream-reads.js'
+import { HttpError } from '../problem.js'
+import { COUNT_HEADER } from './request-records.js'
+import type { Height, StreamId, StreamRecord } from '../../../chain/index.js'
+import type { CoreStream } from '../../../client/core-stream.js'
+import type { Partition } from '../../../client/partition.js'
+import type { StreamBlock } from '../../../client/read/block.js'
+import type { Batch } from './request-records.js'
+
+/** Where a request's last record is. */
+export interface Written {
+  readonly partition: StreamId
+  /** the height after the record */
+  readonly end: Height
+  /** undefined for a repeat whose last record is erased, compacted or trimmed */
+  readonly token: string | undefined
+  /** true if an earlier request has written all the records */
+  readonly isRepeat?: boolean
+}
+
+export interface ListOptions {
+  /** the condition of a request with a single batch */
+  readonly expectTail?: string
+  /** true if the caller may read the stream */
+  readonly mayRead: boolean
+}
+
+/**
+ * Appends one batch after the other, so that a failure leaves no gap within the request.
+ *
+ * @throws {IdConflictError} {@link HttpError} if an earlier request with the same id had other records
+ */
+export async function appendLists (
+  stream: CoreStream,
+  batches: readonly Batch[],
+  { mayRead, ...condition }: ListOptions
+): Promise<Written> {
+  const { parts } = stream
+  let partition = partitionForKeyless(stream, batches)
+  let written: Written | undefined
+  for (const batch of batches) {
+    const hasKey = batch.records.some(({ key }) => key != null)
+    // The node must not sign for its clients, which the library would do for a stream that requires signatures.
+    const result = await stream.append(batch.blocks, {
+      ...condition,
+      partition: hasKey ? undefined : partition,
+      sign: false
+    })
+    const target = parts.at(result.partition - parts.base)
+    const isRepeat = result.repeated === true
+    let token = result.tokens[batch.blocks.length - 1]
+    if (isRepeat) {
+      const stored = await storedAt(target, result.height, batch.blocks.length)
+      checkRepeat(batch, result.height, stored, mayRead)
+      token ??= stored.find(({ height }) => height === result.height + batch.blocks.length - 1)?.token
+    }
+    partition = result.partition
+    written = {
+      partition: target.id,
+      end: result.height + batch.blocks.length,
+      token,
+      isRepeat: isRepeat && written?.isRepeat !== false
+    }
+  }
+
+  return written!
+}
+
+/** Returns the position of a request with an id, if its last batch is the last that a locked partition has got. */
+export async function listBeforeLock (
+  partition: Partition,
+  batches: readonly Batch[],
+  { height: end, token }: { readonly height: Height, readonly token: string | undefined }
+): Promise<Written | undefined> {
+  const batch = batches.at(-1)!
+  const from = end - batch.blocks.length
+  const id = headerIn(batch.records[0]!, ID_HEADER)
+  const stored = id == null || from < 0 ? [] : await storedAt(partition, from, batch.blocks.length)
+  if (stored[0]?.height !== from || headerIn(decodeRecord(stored[0].data), ID_HEADER) !== id) {
+    return undefined
+  }
+  checkRepeat(batch, from, stored, false)
+
+  return { partition: partition.id, end, token, isRepeat: true }
+}
+
+/** Returns the partition of a request's keys, to which its batches without a key have to go too. */
+function partitionForKeyless ({ parts }: CoreStream, batches: readonly Batch[]): number | undefined {
+  const key = parts.count === 1
+    ? undefined
+    : batches.flatMap(({ records }) => records).find(({ key }) => key != null)?.key
+
+  return key && partitionOfKey(key, parts.count)
+}
+
+/** Returns the records at some heights, as far as they aren't erased, compacted or trimmed. */
+async function storedAt (partition: Partition, from: Height, count: number): Promise<StreamBlock[]> {
+  const { end } = await partition.tail()
+  const stored: StreamBlock[] = []
+  let bytes = 0
+  try {
+    for await (
+      const block of partition.stream({ from, until: Math.min(from + count, end), horizon: ANY_HORIZON, fresh: true })
+    ) {
+      stored.push(block)
+      bytes += block.data.length
+      if (bytes > FRAME_BYTES_MAX) {
+        break // These records can't all be of one batch.
+      }
+    }
+  } catch (err) {
+    if (!(err instanceof TrimmedError)) {
+      throw err
+    }
+  }
+
+  return stored
+}
+
+/**
+ * Compares a batch with the records that are stored from the height `from` on. The master has only compared the first.
+ *
+ * @throws {HttpError} if they differ
+ */
+function checkRepeat ({ records }: Batch, from: Height, stored: readonly StreamBlock[], mayRead: boolean): void {
+  if (stored[0]?.height !== from) {
+    return // Without the first record, it is unknown how many there were.
+  }
+  const count = headerIn(decodeRecord(stored[0].data), COUNT_HEADER)
+  // A list of the library has no count. The records after its first one may be other writers', so a caller that can't
+  // read must not learn whether it has guessed them.
+  const isComparable = count == null
+    ? records.length === 1 || (mayRead && stored.length === records.length)
+    : count === headerIn(records[0]!, COUNT_HEADER)
+  if (!isComparable || !stored.every(({ height, data }) => isSame(decodeRecord(data), records[height - from]!))) {
+    throw new HttpError(
+      422,
+      `An earlier request with this Idempotency-Key had other records, from the height ${from} on. Use a new key`
+    )
+  }
+}
+
+/** Compares keys and values, as the master does for an id. */
+function isSame (a: StreamRecord, b: StreamRecord): boolean {
+  const isEqual = (one?: Uint8Array, other?: Uint8Array): boolean =>
+    one == null || other == null ? one === other : bytesEqual(one, other)
+
+  return isEqual(a.key, b.key) && isEqual(a.value, b.value)
+}
+
+function headerIn ({ headers }: StreamRecord, name: string): string | undefined {
+  const value = headers.findLast(header => header.name === name)?.value
+
+  return value && toHex(value)
+}

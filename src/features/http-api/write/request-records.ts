@@ -1,0 +1,252 @@
+/**
+ * Turns a request's body into blocks, and checks all that a master would check of them. Requests share their frames,
+ * so a block that the master refuses would delay the other requests.
+ */
+import { InvalidArgumentError, MalformedRecordError, TooLargeError } from '../../../base/errors.js'
+import { shown } from '../../../base/options.js'
+import { encodeRecord, FRAME_BLOCKS_MAX, FRAME_HEADER_BYTES, frameBytesMax, ID_HEADER } from '../../../chain/index.js'
+import { JSON_TYPE } from '../../../chain/media-type.js'
+import { partitionOfKey } from '../../../chain/partitioner.js'
+import { checkRecordKey, recordRulesOf } from '../../../chain/record-frame.js'
+import { SIGNATURE_HEADER } from '../../../chain/record-signature.js'
+import { blockBytesMaxOf } from '../../../client/write/frame-size.js'
+import { hasValidId } from '../../../client/write/record-ids.js'
+import { bytesInFrame } from '../../../client/write/shared-frame.js'
+import { headerParameters, parameterOf } from '../call.js'
+import { mediaTypeOf } from '../format/body-format.js'
+import { decodeEnvelope } from '../format/envelope.js'
+import { isArray, isJson, partsOf } from '../format/json-parts.js'
+import { HttpError } from '../problem.js'
+import type { RecordHeader, Settings, StreamRecord } from '../../../chain/index.js'
+import type { Admission } from '../../../protocols/wire/admission.js'
+import type { Call } from '../call.js'
+import type { WriteHeaders } from './write-headers.js'
+
+/** the maximum number of records in a request */
+export const RECORDS_MAX = 131_072
+/**
+ * The header with the number of records of a request that has several, and an `Idempotency-Key`. The id only belongs to
+ * the first record, so a repeat needs the number to be compared with all of them.
+ */
+export const COUNT_HEADER = 'catenary-count'
+/** the most bytes that an id and a count add to a record, besides the id itself */
+const ID_OVERHEAD_BYTES = 48
+/** After so many bytes of blocks, a request lets other clients have their turns. */
+const SLICE_BYTES = 64 * 1024
+/** A frame's length is a multiple of this many bytes. */
+const FRAME_ALIGNMENT = 8
+const UTF8_CONTINUATIONS_MAX = 3
+
+/** Records that fit into one frame, and so are written together or not at all. */
+export interface Batch {
+  readonly records: StreamRecord[]
+  readonly blocks: Uint8Array[]
+}
+
+export interface RecordsRequest {
+  readonly call: Call
+  readonly body: Buffer
+  readonly headers: WriteHeaders
+  readonly settings: Settings
+  /** the number of partitions among which the keys choose */
+  readonly partitions: number
+}
+
+/**
+ * Returns the records of a request, in as few batches as possible. With an id, each batch has an id of its own.
+ *
+ * @throws {InvalidArgumentError} {@link TooLargeError} {@link HttpError} naming the record
+ */
+export async function batchesOf (request: RecordsRequest, admission: Admission): Promise<Batch[]> {
+  const { call: { lane }, body } = request
+  const batcher = new Batcher(request)
+  const records = recordsIn(request)
+  let hasMore = batcher.addSlice(records)
+  while (hasMore) {
+    hasMore = await admission.slice(
+      lane,
+      { bytes: SLICE_BYTES, isLong: () => body.length > 16 * SLICE_BYTES },
+      () => batcher.addSlice(records)
+    )
+  }
+
+  return batcher.finish()
+}
+
+function* recordsIn (request: RecordsRequest): Generator<StreamRecord, void, undefined> {
+  const { call, body, settings } = request
+  const key = parameterOf(call, 'key')
+  const common = {
+    key: key == null ? undefined : Buffer.from(key),
+    headers: headerParameters(call).map(([name, value]) => ({ name, value: Buffer.from(value) }))
+  }
+  if (call.hasEnvelopes && (key != null || common.headers.length > 0)) {
+    throw new InvalidArgumentError("at /v1/records/, it has its own key and headers, so the URL can't have any")
+  }
+  if (mediaTypeOf(settings, call.hasEnvelopes) !== JSON_TYPE) {
+    yield* piecesOf(request, common)
+    return
+  }
+  const bytesMax = blockBytesMaxOf(settings)
+  const values = isArray(body) ? partsOf(body) : [body]
+  for (const value of values) {
+    // Parsing takes many times the memory of the text. An envelope may be longer than its record, because of base64.
+    if (value.length > (call.hasEnvelopes ? 2 * bytesMax + SLICE_BYTES : bytesMax)) {
+      throw new TooLargeError('A record', value.length, bytesMax)
+    }
+    if (!isJson(value)) {
+      throw new InvalidArgumentError('it is not valid JSON in UTF-8')
+    }
+    yield call.hasEnvelopes ? decodeEnvelope(value) : { ...common, value }
+  }
+}
+
+/** Cuts a body of any other type than JSON into records. A compaction would only keep the last one. */
+function* piecesOf (request: RecordsRequest, common: Omit<StreamRecord, 'value'>): Generator<StreamRecord> {
+  const { body, settings, headers } = request
+  const overhead = settings.content === 'records' ? encodeRecord(common).length + idBytesOf(headers) : 0
+  const bytesMax = blockBytesMaxOf(settings) - overhead
+  const mayCut = settings.compact == null && bytesMax > UTF8_CONTINUATIONS_MAX
+  const isText = settings.mediaType?.startsWith('text/') === true
+  for (let start = 0; start < body.length;) {
+    let end = mayCut ? Math.min(start + bytesMax, body.length) : body.length
+    // Text is cut between characters, because each record may become an event of its own.
+    for (let left = UTF8_CONTINUATIONS_MAX; isText && left > 0 && (body[end] ?? 0) >> 6 === 0b10; left--) {
+      end--
+    }
+    yield { ...common, value: body.subarray(start, end) }
+    start = end
+  }
+}
+
+function idBytesOf ({ id }: WriteHeaders): number {
+  return id == null ? 0 : Buffer.byteLength(id) + ID_OVERHEAD_BYTES
+}
+
+class Batcher {
+  readonly #request: RecordsRequest
+  readonly #batches: Batch[] = []
+  /** the bytes that are left in the last batch */
+  #roomBytes = 0
+  #count = 0
+  #firstKey: Uint8Array | undefined
+
+  constructor (request: RecordsRequest) {
+    this.#request = request
+  }
+
+  /** Adds the next records. Returns false if none is left. */
+  addSlice (records: Iterator<StreamRecord>): boolean {
+    try {
+      for (let bytes = 0; bytes < SLICE_BYTES;) {
+        const next = records.next()
+        if (next.done === true) {
+          return false
+        }
+        bytes += this.#add(next.value)
+      }
+      return true
+    } catch (err) {
+      if (!(err instanceof InvalidArgumentError || err instanceof MalformedRecordError)) {
+        throw err
+      }
+      const reason = err instanceof MalformedRecordError ? err.reason : err.message
+      throw new InvalidArgumentError(`Nothing was written, because record ${this.#count + 1} is invalid: ${reason}`)
+    }
+  }
+
+  finish (): Batch[] {
+    const { id } = this.#request.headers
+    if (id != null) {
+      for (const [index, { records, blocks }] of this.#batches.entries()) {
+        const headers = [...records[0]!.headers, ...this.#idHeaders(index === 0 ? id : `${id}/${index + 1}`)]
+        records[0] = { ...records[0]!, headers }
+        blocks[0] = encodeRecord(records[0])
+      }
+    }
+
+    return this.#batches
+  }
+
+  #idHeaders (id: string): RecordHeader[] {
+    const idHeader = { name: ID_HEADER, value: Buffer.from(id) }
+
+    return this.#count === 1 ? [idHeader] : [{ name: COUNT_HEADER, value: Buffer.from(`${this.#count}`) }, idHeader]
+  }
+
+  /** Returns the bytes that the record takes in a frame. */
+  #add (record: StreamRecord): number {
+    const { settings, headers } = this.#request
+    if (this.#count === RECORDS_MAX) {
+      throw new HttpError(413, `A request can have ${RECORDS_MAX} records. Send the others in further requests`)
+    }
+    const block = settings.content === 'records' ? this.#checkedRecord(record) : this.#plainBytes(record)
+    const bytes = bytesInFrame([block])
+    if (bytes > this.#roomBytes || this.#batches.at(-1)!.blocks.length === FRAME_BLOCKS_MAX) {
+      const idBytes = idBytesOf(headers)
+      if (block.length + idBytes > blockBytesMaxOf(settings)) {
+        throw new TooLargeError('A record', block.length + idBytes, blockBytesMaxOf(settings))
+      }
+      const frameBytes = frameBytesMax({ capacity: settings.segmentBytes, settings })
+      this.#roomBytes = frameBytes - frameBytes % FRAME_ALIGNMENT - FRAME_HEADER_BYTES - idBytes
+      this.#batches.push({ records: [], blocks: [] })
+    }
+    const batch = this.#batches.at(-1)!
+    batch.records.push(record)
+    batch.blocks.push(block)
+    this.#roomBytes -= bytes
+    this.#count++
+
+    return bytes
+  }
+
+  #plainBytes ({ key, headers, value }: StreamRecord): Uint8Array {
+    if (key != null || headers.length > 0 || value == null || this.#request.headers.id != null) {
+      throw new InvalidArgumentError(
+        'the stream holds plain bytes, so it has no keys, headers, tombstones or ids. Create it with --content records'
+      )
+    }
+
+    return value
+  }
+
+  #checkedRecord (record: StreamRecord): Uint8Array {
+    const { settings, headers: { id, producer }, partitions } = this.#request
+    const block = encodeRecord(record)
+    const rules = recordRulesOf(settings)
+    checkRecordKey(block, partitions > 1 ? { isCompacted: rules.isCompacted } : rules)
+    if (record.key != null && partitions > 1) {
+      this.#checkSamePartition(record.key)
+    }
+    if (record.headers.length > 0 && hasValidId(block) && (this.#count > 0 || (id ?? producer) != null)) {
+      throw new InvalidArgumentError(
+        `it has the header ${ID_HEADER}. A request has one id, which is its Idempotency-Key or belongs to its first record, and a producer's request has none`
+      )
+    }
+    const isSigned = record.headers.at(-1)?.name === SIGNATURE_HEADER
+    if (settings.requireSignatures === true && !isSigned) {
+      throw new InvalidArgumentError(`the stream requires signatures, so its last header must be ${SIGNATURE_HEADER}`)
+    }
+    if (isSigned && id != null) {
+      throw new InvalidArgumentError(
+        `an Idempotency-Key would break its signature. Sign it with the header ${ID_HEADER}`
+      )
+    }
+
+    return block
+  }
+
+  #checkSamePartition (key: Uint8Array): void {
+    const { partitions, headers: { id } } = this.#request
+    if (this.#firstKey == null && this.#count > 0 && id != null) {
+      throw new InvalidArgumentError(
+        'it has a key, so the first record needs one too. Repeats could otherwise go elsewhere'
+      )
+    }
+    this.#firstKey ??= key
+    if (partitionOfKey(key, partitions) !== partitionOfKey(this.#firstKey, partitions)) {
+      const keys = [this.#firstKey, key].map(one => shown(Buffer.from(one).toString())).join(' and ')
+      throw new InvalidArgumentError(`the keys ${keys} belong to different partitions. Send them in separate requests`)
+    }
+  }
+}

@@ -1,0 +1,469 @@
+import { once } from 'node:events'
+import { buffer } from 'node:stream/consumers'
+import { expect } from 'chai'
+import { verifyProofFile } from '../../src/chain/index.js'
+import { HEARTBEAT_MS, LONG_POLL_MS } from '../../src/features/http-api/read/read-response.js'
+import { HTTP_STRANGERS_MAX, IDLE_MS, PIPELINED_MAX } from '../../src/features/http-api/server/connections.js'
+import { BODY_MS } from '../../src/features/http-api/server/request-body.js'
+import { signerOf } from '../../src/transport/keys.js'
+import { verifySignature } from '../../src/transport/signatures.js'
+import { eventually } from '../cluster/eventually.js'
+import { VirtualCluster } from '../cluster/virtual-cluster.js'
+import { envelopesIn, HttpClient, nextData, problemIn, succeeded } from '../features/http-api/http-client.js'
+import type { Socket } from 'node:net'
+import type { Client, GrantOptions, Stream, StreamSettings } from '../../src/api/surface.js'
+
+const SMALL = { segmentBytes: 64 * 1024 }
+
+describe('reads over HTTP', () => {
+  let cluster: VirtualCluster
+  let operator: Client
+  let http: HttpClient
+  let streams = 0
+
+  before(async () => {
+    cluster = await VirtualCluster.start(3, { http: true, closed: true })
+    operator = await cluster.operator()
+    http = HttpClient.of(cluster, 0, signerOf(cluster.operatorKey))
+    await operator.access.grant({ subject: '@nodes', rights: ['admin'], streams: 'orders-*' })
+  })
+  after(async () => {
+    await cluster.stop()
+  })
+
+  /** Returns a new stream, and its path. */
+  async function create (settings: StreamSettings = {}): Promise<[Stream, string]> {
+    const name = `orders-${++streams}`
+
+    return [await operator.createStream(name, { content: 'records', ...settings }), `stream/${name}`]
+  }
+  /** Returns a client with a new key, and the key's peer id. */
+  async function userWith (grant?: Omit<GrantOptions, 'subject'>, validMs?: number): Promise<[HttpClient, string]> {
+    const key = signerOf(cluster.newKey())
+    if (grant != null) {
+      await operator.access.grant({ subject: key.peerId, ...grant })
+    }
+
+    return [HttpClient.of(cluster, 1, key, validMs), key.peerId]
+  }
+  async function textOf (path: string): Promise<string> {
+    return succeeded(await http.get(path)).text
+  }
+  async function appendLarge (stream: Stream, count: number): Promise<void> {
+    await Promise.all(
+      Array.from({ length: count }, async (_, at) => await stream.append({ value: `${at}`.padEnd(100_000) }))
+    )
+  }
+
+  it('show a tombstone as null, and a value that is not JSON as its whole record', async () => {
+    const [stream, path] = await create()
+    await stream.append([{ value: '1.10' }, { key: 'a', value: null }, { value: '1]' }])
+    const [number, tombstone, other] = JSON.parse(await textOf(path)) as [number, null, { value: string }]
+
+    expect([number, tombstone, other.value]).to.deep.equal([1.1, null, '1]'])
+  })
+
+  it('return everything in one response, however many pages that takes', async () => {
+    const [stream, path] = await create()
+    await appendLarge(stream, 35)
+    const all = await http.get(path)
+    const limited = await http.get(`${path}?limit=25`)
+    const rest = await http.get(`${path}?limit=25&offset=${limited.offset}`)
+    const numbers = Array.from({ length: 35 }, (_, at) => at)
+
+    expect([JSON.parse(all.text), all.headers.etag]).to.deep.equal([numbers, undefined])
+    expect([JSON.parse(limited.text), limited.headers['stream-up-to-date']]).to.deep.equal([
+      numbers.slice(0, 25),
+      undefined
+    ])
+    expect([JSON.parse(rest.text), rest.headers['stream-up-to-date']]).to.deep.equal([numbers.slice(25), 'true'])
+  })
+
+  it('begin at a height, a token, a time or the last records, and select by key and header', async () => {
+    const [stream, path] = await create({ indexedHeaders: ['type'] })
+    const tokens = []
+    const times = []
+    for (let number = 0; number < 6; number++) {
+      await cluster.sleep(1_000)
+      times.push(new Date(cluster.now() - 100).toISOString())
+      const headers = { type: number % 3 === 0 ? 'paid' : 'placed' }
+      tokens.push((await stream.append({ key: `k${number % 2}`, headers, value: `${number}` })).token)
+    }
+    const { offset } = await http.get(`${path}?limit=1`)
+    const expected = {
+      'from=4': '[4,5]',
+      [`from=${tokens[3]}`]: '[3,4,5]',
+      [`from=${times[5]}`]: '[5]',
+      'last=2': '[4,5]',
+      'last=3&limit=1': '[3]',
+      'last=100': '[0,1,2,3,4,5]',
+      'key=k0': '[0,2,4]',
+      'key=k0&last=1': '[4]',
+      'key=none&last=1': '[]',
+      'key=': '[]',
+      'header=type%3Dpaid': '[0,3]',
+      'header=type%3Dpaid&key=k1': '[3]',
+      [`last=1&offset=${offset}`]: '[1,2,3,4,5]'
+    }
+    for (const [query, text] of Object.entries(expected)) {
+      expect(await textOf(`${path}?${query}`), query).to.equal(text)
+    }
+  })
+
+  it('refuse an invalid query', async () => {
+    const [stream, path] = await create()
+    const [, partitioned] = await create({ partitions: 2 })
+    await stream.append({ value: '1' })
+    const queries = [
+      'last=0',
+      'limit=x',
+      'from=1&last=1',
+      'from=soon',
+      'from=99',
+      'live=ws',
+      'live=sse',
+      'key=a',
+      'header=a',
+      'header=a%3Db'
+    ]
+    for (const invalid of [...queries.map(query => `${path}?${query}`), partitioned, 'record/none']) {
+      expect((await http.get(invalid)).status, invalid).to.equal(400)
+    }
+  })
+
+  it('find the partition of a key, and take each partition for a stream', async () => {
+    const [stream, path] = await create({ partitions: 2, keyIndex: true })
+    const { partition } = await stream.append({ key: 'ada', value: '1' })
+
+    expect([
+      await textOf(`${path}?key=ada`),
+      await textOf(`${path}/${partition}`),
+      await textOf(`${path}/${1 - partition}`)
+    ])
+      .to.deep.equal(['[1]', '[1]', '[]'])
+  })
+
+  it('fetch a record and its proof by the token, until it is erased', async () => {
+    const [stream, path] = await create()
+    const token = (await http.post(`${path}?key=ada`, '1.10')).headers['catenary-token'] as string
+    const { blocks } = await verifyProofFile((await http.get(`proof/${token}`)).body, verifySignature, {
+      stream: stream.id
+    })
+    const before = await http.get(path)
+
+    expect([blocks.length, await textOf(`record/${token}`)]).to.deep.equal([
+      1,
+      (await textOf(`records/${stream.name}`)).slice(1, -1)
+    ])
+    expect((await http.get(path, { 'if-none-match': before.headers.etag! })).status).to.equal(304)
+    await stream.eraseKey('ada', { delayMs: 0 })
+    await stream.erasures.gone()
+    const after = await http.get(path, { 'if-none-match': before.headers.etag! })
+    expect([after.status, after.text, after.offset]).to.deep.equal([200, '[]', before.offset])
+    expect([problemIn(await http.get(`record/${token}`)), problemIn(await http.get(`proof/${token}`))])
+      .to.deep.equal(['410 ErasedError', '410 ErasedError'])
+  })
+
+  describe('from an offset', () => {
+    it('continue after a trim if they have missed no record, and otherwise get 410', async () => {
+      const [stream, path] = await create({ keyIndex: true })
+      const early = await http.post(`${path}?key=a`, '1')
+      const late = await http.post(`${path}?key=a`, '2')
+      await stream.trim({ before: 'end' })
+      await http.post(`${path}?key=a`, '3')
+      for (const query of ['', '&key=a', '&live=long-poll']) {
+        expect(await textOf(`${path}?offset=${late.offset}${query}`), query).to.equal('[3]')
+        expect(problemIn(await http.get(`${path}?offset=${early.offset}${query}`)), query).to.equal('410 TrimmedError')
+      }
+    })
+
+    it('get no trimmed record from the pages that live readers share', async () => {
+      const [stream, path] = await create()
+      const { offset } = await http.get(path)
+      const events = await http.events(`${path}?offset=now&live=sse`)
+      await stream.append({ value: '1' })
+      await nextData(events)
+      await stream.trim({ before: 'end' })
+      await cluster.sleep(200)
+
+      expect(problemIn(await http.get(`${path}?offset=${offset}&live=long-poll`))).to.equal('410 TrimmedError')
+      await events.return()
+    })
+
+    it('get 410 beyond the end, and in a new stream of the same name', async () => {
+      const [stream, path] = await create()
+      const { offset } = await http.post(path, '1')
+      expect((await http.get(`${path}?offset=${offset.replace('01_', '09_')}`)).status).to.equal(410)
+      expect((await http.send('DELETE', path)).status).to.equal(204)
+      await http.put(path, '[1,2]')
+
+      expect([
+        (await http.get(`${path}?offset=${offset}`)).status,
+        (await operator.openStream(stream.name)).id === stream.id
+      ])
+        .to.deep.equal([410, false])
+    })
+
+    it('get 410 if a compaction has dropped a tombstone that they needed, but not if they began later', async () => {
+      const [stream, path] = await create({ ...SMALL, compact: { maxLagMs: 120_000, tombstoneMs: 0 } })
+      await stream.append([{ key: 'a', value: '1' }, { key: 'b', value: '2' }, { key: 'c', value: '3' }])
+      const early = await http.get(`${path}?limit=1`)
+      await stream.append({ key: 'a', value: null })
+      await eventually('the tombstone is dropped', async () => {
+        await cluster.sleep(130_000)
+        await stream.append({ key: 'c', value: '3' })
+        await stream.compact()
+        return ((await stream.compaction())?.deletesEnd ?? 0) > 0
+      }, 1_200_000)
+      const first = await http.get(`${path}?limit=1`)
+      const rest = await http.get(`${path}?offset=${first.offset}`)
+
+      expect(problemIn(await http.get(`${path}?offset=${early.offset}`))).to.equal('410 MissedDeletesError')
+      expect([first.text, rest.text, await textOf(`${path}?offset=${rest.offset}`)]).to.deep.equal(['[2]', '[3]', '[]'])
+      expect((await http.post(`${path}?key=d`, '4', { 'if-match': rest.offset })).status).to.equal(204)
+    })
+  })
+
+  describe('that are live', () => {
+    it('wait for the next selected record, and otherwise report how far they have come', async () => {
+      const [stream, path] = await create({ keyIndex: true })
+      const polls = ['a', 'b'].map(async key => await http.get(`${path}?offset=-1&live=long-poll&key=${key}`))
+      const beganMs = cluster.now()
+      await cluster.sleep(1_000)
+      await stream.append([{ key: 'c', value: '1' }, { key: 'a', value: '2' }])
+      const [found, none] = await Promise.all(polls)
+
+      expect([found!.text, none!.status, none!.offset]).to.deep.equal(['[2]', 204, found!.offset])
+      expect(cluster.now() - beganMs).to.be.closeTo(LONG_POLL_MS, 500)
+    })
+
+    it('get each record once, also after a change of master, and end with a lock', async () => {
+      const [stream, path] = await create(SMALL)
+      const master = cluster.indexOf((await stream.info()).master!.peerId)
+      const reader = HttpClient.of(cluster, (master + 1) % 3, signerOf(cluster.operatorKey))
+      const events = await reader.events(`${path}?offset=-1&live=sse`)
+      for (let number = 0; number < 20; number++) {
+        await stream.append({ value: `\n ${number}`.padEnd(7_000) })
+        if (number === 10) {
+          cluster.killNode(master)
+        }
+      }
+      await stream.lock()
+      await cluster.startNode(master)
+      const received = []
+      for await (const event of events) {
+        received.push(event)
+      }
+      const numbers = received.filter(({ event }) => event === 'data').flatMap(({ data }) =>
+        JSON.parse(data) as number[]
+      )
+      const last = received.at(-1)!
+
+      expect(numbers).to.deep.equal(Array.from({ length: 20 }, (_, at) => at))
+      expect(JSON.parse(last.data)).to.include({ streamClosed: true, upToDate: true })
+      expect((await http.get(`${path}?offset=-1&live=sse`, { 'last-event-id': last.id })).status).to.equal(204)
+    })
+
+    it('resume after the last event that a browser has got, and get comments while nothing happens', async () => {
+      const [stream, path] = await create()
+      const { offset } = await http.post(path, '1')
+      await stream.append({ value: '2' })
+      const events = await http.events(`records/${stream.name}?offset=-1&live=sse`, { 'last-event-id': offset })
+      const [data, control, comment] = [await events.next(), await events.next(), await events.next()]
+      const beganMs = cluster.now()
+      await events.next()
+
+      expect([JSON.parse(data.value!.data)[0].json, data.value!.id, comment.value!.event])
+        .to.deep.equal([2, control.value!.id, 'comment'])
+      expect(cluster.now() - beganMs).to.be.closeTo(HEARTBEAT_MS, 100)
+      await events.return()
+    })
+
+    it('get no erased record from the pages that they share', async () => {
+      const [stream, path] = await create()
+      const { offset } = await http.get(path)
+      const waiting = http.get(`${path}?offset=${offset}&live=long-poll`)
+      await cluster.sleep(500)
+      const { token } = await stream.append([{ value: '"secret"' }, { value: '2' }])
+      expect((await waiting).text).to.equal('["secret",2]')
+      await stream.erase([token], { delayMs: 0 })
+      await cluster.sleep(100)
+
+      expect(await textOf(`${path}?offset=${offset}&live=long-poll`)).to.equal('[2]')
+    })
+
+    it('end with their permission, their login and their stream', async () => {
+      const [stream, path] = await create()
+      const grant = { rights: ['read'], streams: stream.name } as const
+      const [revoked, subject] = await userWith(grant)
+      const [expiring] = await userWith(grant, 5_000)
+      const [remaining] = await userWith(grant)
+      const [first, second, third] = await Promise.all(
+        [revoked, expiring, remaining].map(async one => await one.events(`${path}?offset=-1&live=sse`))
+      )
+      const poll = revoked.get(`${path}?offset=-1&live=long-poll`)
+      await cluster.sleep(500)
+      await operator.access.revoke({ subject, streams: stream.name })
+      await cluster.sleep(5_000)
+      await stream.append({ value: '1' })
+
+      expect([await nextData(first!), await nextData(second!), (await nextData(third!))?.data, (await poll).status])
+        .to.deep.equal([undefined, undefined, '[1]', 404])
+      await stream.remove()
+      expect(await nextData(third!)).to.equal(undefined)
+    })
+
+    it('end cleanly when their node stops', async () => {
+      const [, path] = await create()
+      const events = await http.events(`${path}?offset=-1&live=sse`)
+      const poll = http.get(`${path}?offset=-1&live=long-poll`)
+      await cluster.sleep(500)
+      await cluster.stopNode(0)
+      await cluster.startNode(0)
+
+      expect([await nextData(events), (await poll).status]).to.deep.equal([undefined, 204])
+    })
+  })
+
+  describe('and writes, with permissions', () => {
+    it('tell a caller without any right on a stream nothing about it', async () => {
+      const [stream, path] = await create()
+      const { token } = await stream.append({ value: '1' })
+      const [other] = await userWith({ rights: ['read'], streams: 'other' })
+      const [stranger] = await userWith()
+      const unknown = `${token.slice(0, -8)}aaaaaaaa`
+      for (const client of [other, stranger, HttpClient.of(cluster, 1)]) {
+        const answerTo = async (method: string, to: string): Promise<string> => {
+          const { status, text } = await client.send(method, to, method === 'POST' ? '1' : undefined)
+          return `${status} ${text.replaceAll(to.split('/')[1]!, 'NAME')}`
+        }
+        for (const method of ['GET', 'HEAD', 'POST', 'PUT', 'DELETE']) {
+          expect(await answerTo(method, path), method).to.match(/^40[134]/).and.equal(
+            await answerTo(method, 'stream/orders-none')
+          )
+        }
+        for (const route of ['record', 'proof']) {
+          expect(await answerTo('GET', `${route}/${token}`)).to.match(/^40[14]/).and.equal(
+            await answerTo('GET', `${route}/${unknown}`)
+          )
+        }
+      }
+    })
+
+    it('need the right of each route', async () => {
+      const [stream, path] = await create()
+      const { token } = await stream.append({ value: '1' })
+      const statusesOf = async (right: 'read' | 'append'): Promise<number[]> => {
+        const [user] = await userWith({ rights: [right], streams: stream.name })
+        return await Promise.all([
+          user.send('HEAD', path),
+          user.get(path),
+          user.get(`record/${token}`),
+          user.get(`proof/${token}`),
+          user.post(path, '1'),
+          user.post(path, '1', { 'stream-closed': 'true' }),
+          user.send('DELETE', path)
+        ].map(async answer => (await answer).status))
+      }
+
+      expect(await statusesOf('read')).to.deep.equal([200, 200, 200, 200, 403, 403, 403])
+      expect(await statusesOf('append')).to.deep.equal([200, 403, 403, 403, 204, 403, 403])
+      expect(envelopesIn(await http.get(`records/${stream.name}`))).to.have.length(2)
+    })
+
+    it("don't let a caller that can't read guess the records after its own", async () => {
+      const [stream, path] = await create()
+      const [user] = await userWith({ rights: ['append'], streams: stream.name })
+      await user.post(path, '1', { 'idempotency-key': 'a' })
+      await stream.append({ value: '2' })
+
+      expect((await user.post(path, '[1,2]', { 'idempotency-key': 'a' })).text)
+        .to.equal((await user.post(path, '[1,3]', { 'idempotency-key': 'a' })).text).and.include('422')
+    })
+
+    it('name the grant that the nodes lack, and create nothing without it', async () => {
+      const { status, text } = await http.put('stream/ungranted', '1')
+
+      expect([status, text.includes('catenary grant @nodes append ungranted')]).to.deep.equal([403, true])
+      expect((await http.get('stream/ungranted')).status).to.equal(404)
+    })
+
+    it('wait for a quota, and get 429 if that would take too long', async () => {
+      const [stream, path] = await create()
+      const [user] = await userWith({
+        rights: ['append', 'read'],
+        streams: stream.name,
+        quota: { bytesPerSecond: 10_000 }
+      })
+      const text = (bytes: number): string => `"${'x'.repeat(bytes)}"`
+      const beganMs = cluster.now()
+      const answers = await Promise.all([1, 2, 3].map(async () => await user.post(path, text(50_000))))
+      expect(answers.map(({ status }) => status)).to.deep.equal([204, 204, 204])
+      expect(cluster.now() - beganMs).to.be.closeTo(9_000, 1_000)
+      await user.post(path, text(900_000))
+      const refused = await user.post(path, '1')
+      const first = await user.get(path)
+
+      expect([problemIn(refused), Number(refused.headers['retry-after'])]).to.deep.equal(['429 QuotaError', 90])
+      expect([first.status, (await user.get(path)).status, (await http.get(path)).status]).to.deep.equal([
+        200,
+        429,
+        200
+      ])
+    })
+  })
+
+  describe('and their connections', () => {
+    async function msUntilClosed (socket: Socket): Promise<number> {
+      const beganMs = cluster.now()
+      await new Promise(resolve => socket.on('error', () => {}).once('close', resolve).resume())
+
+      return cluster.now() - beganMs
+    }
+
+    it('are closed if their headers or their bodies take too long', async () => {
+      await operator.access.grant({ subject: '*', rights: ['append'], streams: 'orders-public' })
+      await operator.createStream('orders-public')
+      const [slowHeaders, slowBody] = [await http.connect(), await http.connect()]
+      slowHeaders.write('GET /v1/openapi.json HTTP/1.1\r\n')
+      slowBody.write('POST /v1/stream/orders-public HTTP/1.1\r\nHost: localhost\r\nContent-Length: 9\r\n\r\n1')
+      const [headersMs, bodyMs] = await Promise.all([slowHeaders, slowBody].map(msUntilClosed))
+      await operator.access.revoke({ subject: '*', streams: 'orders-public' })
+
+      expect(headersMs).to.be.closeTo(IDLE_MS, 100)
+      expect(bodyMs).to.be.closeTo(BODY_MS, 100)
+    })
+
+    it('answer requests that are sent ahead in their order, up to a limit', async () => {
+      const statusesOf = async (count: number): Promise<number> => {
+        const socket = await http.connect()
+        const request = 'GET /v1/stream/none HTTP/1.1\r\nHost: localhost\r\n'
+        socket.write(`${`${request}\r\n`.repeat(count - 1)}${request}Connection: close\r\n\r\n`)
+        return (await buffer(socket).catch(() => '')).toString().split('HTTP/1.1 401').length - 1
+      }
+
+      expect([await statusesOf(PIPELINED_MAX + 1), await statusesOf(PIPELINED_MAX + 2)]).to.deep.equal([
+        PIPELINED_MAX + 1,
+        0
+      ])
+    })
+
+    it('of strangers displace each other, but no client with a permission', async () => {
+      const [stream, path] = await create()
+      const events = await http.events(`${path}?offset=-1&live=sse`)
+      const strangers: Socket[] = []
+      while (strangers.length <= HTTP_STRANGERS_MAX) {
+        strangers.push((await http.connect()).on('error', () => {}))
+      }
+      await once(strangers[0]!, 'error')
+      await stream.append({ value: '1' })
+
+      expect([(await nextData(events))?.data, strangers.filter(({ destroyed }) => destroyed).length]).to.deep.equal([
+        '[1]',
+        1
+      ])
+      strangers.forEach(socket => socket.destroy())
+      await events.return()
+    })
+  })
+})

@@ -1,0 +1,141 @@
+import { expect } from 'chai'
+import fc from 'fast-check'
+import { InvalidArgumentError } from '../../../src/base/errors.js'
+import { decodeEnvelope } from '../../../src/features/http-api/format/envelope.js'
+import { isArray, isJson, partsOf } from '../../../src/features/http-api/format/json-parts.js'
+import { formatOffset, parseOffset } from '../../../src/features/http-api/format/offset.js'
+import { HttpError } from '../../../src/features/http-api/problem.js'
+import { checkHost, checkOrigin } from '../../../src/features/http-api/server/browser-checks.js'
+import { someId } from '../../protocols/world.js'
+
+/** Returns the status of a check's error, or 200. */
+function statusOf (check: () => unknown): number {
+  try {
+    check()
+    return 200
+  } catch (err) {
+    return (err as HttpError).status
+  }
+}
+
+describe('the elements of a JSON array', () => {
+  it('keep their bytes', () => {
+    const parts = [...partsOf(Buffer.from(' [9007199254740993, 1.10 ,{"a" : "],\\"\\\\"},[[],{}]]\n'))]
+
+    expect(parts.map(String)).to.deep.equal(['9007199254740993', '1.10', '{"a" : "],\\"\\\\"}', '[[],{}]'])
+  })
+
+  it('are all valid exactly if JSON.parse accepts the array, and then are its elements', () => {
+    const piece = fc.constantFrom('[', ']', '{', '}', ',', ':', '"', '\\', ' ', '1', '"a"', '[]', '{"a":1}', 'é', '1,')
+    fc.assert(
+      fc.property(fc.array(piece, { maxLength: 7 }), fc.boolean(), (pieces, isClosed) => {
+        const bytes = Buffer.from(`[${pieces.join('')}${isClosed ? ']' : ''}`)
+        const parts = [...partsOf(bytes)]
+        expect([isArray(bytes), parts.every(isJson)]).to.deep.equal([true, isJson(bytes)])
+        if (isJson(bytes)) {
+          expect(parts.map(part => JSON.parse(part.toString()) as unknown)).to.deep.equal(JSON.parse(bytes.toString()))
+        }
+      }),
+      { numRuns: 5_000 }
+    )
+  })
+
+  it('are invalid with a byte order mark, or with bytes that are not UTF-8', () => {
+    expect([Buffer.from('\uFEFF1'), Buffer.of(34, 0xff, 34), Buffer.from('"é"')].map(isJson))
+      .to.deep.equal([false, false, true])
+  })
+})
+
+describe('the envelope of a record', () => {
+  it('has its JSON unchanged, and headers as an object or as pairs', () => {
+    const expected = {
+      key: Buffer.of(0xff),
+      headers: [{ name: 'a', value: Buffer.from('b') }, { name: 'c', value: undefined }],
+      value: Buffer.from('{"n": 1.10}')
+    }
+    for (const headers of ['{"a":"b","c":null}', '[["a","b"],["c",null]]']) {
+      const text = `{"height":7,"key":{"base64":"/w=="},"headers":${headers},"json": {"n": 1.10} }`
+      expect(decodeEnvelope(Buffer.from(text))).to.deep.equal(expected)
+    }
+  })
+
+  it('is refused if anything in it would have to be guessed', () => {
+    const invalid = [
+      '1',
+      '{}',
+      '{"key":"a"}',
+      '{"item":"book"}',
+      '{"json":1,"json":2}',
+      '{"json":1,"value":"a"}',
+      '{"value":1}',
+      '{"tombstone":"yes"}',
+      '{"key":7,"json":1}',
+      '{"key":"\\ud800","json":1}',
+      '{"value":{"base64":"a"}}',
+      '{"value":{"base64":"YQ==","text":"a"}}',
+      '{"headers":"a","json":1}',
+      '{"headers":[["a"]],"json":1}',
+      '{"headers":{"a":1},"json":1}'
+    ]
+    for (const text of invalid) {
+      expect(() => decodeEnvelope(Buffer.from(text)), text).to.throw(InvalidArgumentError)
+    }
+  })
+})
+
+describe('an offset', () => {
+  const id = someId(1)
+
+  it('sorts as text, and has the horizon only while it is below it', () => {
+    const offsets = [{ height: 9, horizon: 12 }, { height: 10, horizon: 12 }, { height: 12, horizon: 0 }]
+    const texts = offsets.map(offset => formatOffset(id, offset))
+
+    expect(texts.toSorted()).to.deep.equal(texts)
+    expect(texts.map(text => parseOffset(text, id))).to.deep.equal(offsets)
+    expect(formatOffset(id, { height: 12, horizon: 12 })).to.equal(`0000000000000012_${id.slice(-10)}`)
+  })
+
+  it('is refused if it is malformed, or of another partition', () => {
+    for (const text of ['', '12', `9999999999999999_${id.slice(-10)}`]) {
+      expect(() => parseOffset(text, id), text).to.throw(InvalidArgumentError)
+    }
+    expect(() => parseOffset('0000000000000012_zzzzzzzzzz', id)).to.throw(HttpError).with.property('status', 410)
+  })
+})
+
+describe('a request from a browser', () => {
+  it('is refused for a foreign page, unless its origin is allowed', () => {
+    const requests = [
+      {},
+      { 'sec-fetch-site': 'none' },
+      { origin: 'http://localhost:4437', 'sec-fetch-site': 'same-origin' },
+      { origin: 'https://app.example', 'sec-fetch-site': 'cross-site' },
+      { origin: 'https://evil.example' },
+      { origin: 'null' },
+      { origin: 'http://localhost:3000', 'sec-fetch-site': 'same-site' },
+      { 'sec-fetch-site': 'cross-site' },
+      { 'sec-fetch-site': 'same-site' }
+    ]
+
+    expect(
+      requests.map(one => statusOf(() => checkOrigin({ host: 'localhost:4437', ...one }, ['https://app.example'])))
+    )
+      .to.deep.equal([200, 200, 200, 200, 403, 403, 403, 403, 403])
+  })
+
+  it('is refused for an unknown host name', () => {
+    const hosts = [
+      'LOCALHOST:1',
+      '127.0.0.1',
+      '[::1]:4437',
+      'Log.Example',
+      'evil.example',
+      'localhost.evil.example',
+      'a@localhost',
+      ''
+    ]
+
+    expect(hosts.map(host => statusOf(() => checkHost({ host }, ['log.example']))))
+      .to.deep.equal([200, 200, 200, 200, 421, 421, 421, 421])
+  })
+})

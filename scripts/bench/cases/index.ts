@@ -13,6 +13,7 @@ import { endToEnd } from './end-to-end.js'
 import { failover } from './failover.js'
 import { followers } from './followers.js'
 import { groups } from './groups.js'
+import { http } from './http.js'
 import { ids } from './ids.js'
 import { signatures } from './signatures.js'
 import { kafka } from './kafka.js'
@@ -46,6 +47,7 @@ export const CASES: readonly BenchCase[] = [
   keys,
   selectors,
   commands,
+  http,
   ids,
   signatures,
   compaction,

@@ -1,5 +1,4 @@
 /** One read at the end of each partition, which all live readers of that partition share. */
-import { onAbort } from '../../../base/abort.js'
 import { ClosedError } from '../../../base/errors.js'
 import { startHeightOf } from '../../../chain/index.js'
 import { PAGE_BYTES, weightOf } from './page.js'
@@ -12,6 +11,8 @@ import type { Page } from './page.js'
 export const RECENT_MS = 2_000
 /** the maximum number of recent pages of a partition */
 const RECENT_PAGES_MAX = 256
+/** The node admits about this many small responses in one turn of its event loop. */
+const READERS_PER_TURN = 30
 
 type Runtime = Pick<HttpRuntime, 'clock' | 'events' | 'heads'>
 
@@ -32,10 +33,9 @@ export class PartitionFollower {
   readonly #runtime: Runtime
   readonly #partition: Partition
   readonly #stopping = new AbortController()
+  readonly #readers = new Set<() => void>()
   #recent: RecentPage[] = []
   #recentBytes = 0
-  #waiting = new Set<() => void>()
-  #readers = 0
   #usedMs = 0
 
   constructor (runtime: Runtime, partition: Partition, from: Height) {
@@ -45,12 +45,16 @@ export class PartitionFollower {
     void this.#follow()
   }
 
-  /** Counts a reader. Returns the function with which the reader leaves. */
-  join (): () => void {
-    this.#readers++
+  /**
+   * Adds a reader, and returns the function with which the reader leaves.
+   *
+   * @param onChange - is called when a page has arrived, and when the read has ended
+   */
+  join (onChange: () => void): () => void {
+    this.#readers.add(onChange)
 
     return () => {
-      this.#readers--
+      this.#readers.delete(onChange)
       this.#usedMs = this.#runtime.clock.nowMs()
     }
   }
@@ -71,16 +75,6 @@ export class PartitionFollower {
     return height === this.end || this.#recent.some(({ from }) => from === height)
   }
 
-  /** Resolves when a page has arrived, the read has ended, or the signal has aborted. */
-  async changed (signal: AbortSignal): Promise<void> {
-    const { promise, resolve } = Promise.withResolvers<void>()
-    this.#waiting.add(resolve)
-    const stopListening = onAbort(signal, resolve)
-    await promise
-    stopListening()
-    this.#waiting.delete(resolve)
-  }
-
   /** Drops old pages. Returns true if the follower has had no reader for as long. */
   expire (): boolean {
     const oldMs = this.#runtime.clock.nowMs() - RECENT_MS
@@ -88,7 +82,7 @@ export class PartitionFollower {
       this.#dropOldest()
     }
 
-    return this.#readers === 0 && this.#usedMs <= oldMs
+    return this.#readers.size === 0 && this.#usedMs <= oldMs
   }
 
   dropPages (): void {
@@ -135,11 +129,13 @@ export class PartitionFollower {
     this.#recentBytes -= this.#recent.shift()!.bytes
   }
 
-  #wake (): void {
-    const waiting = this.#waiting
-    this.#waiting = new Set()
-    for (const resolve of waiting) {
-      resolve()
+  /** Wakes a few readers in each turn of the event loop, so that the first ones needn't wait until all are awake. */
+  #wake (readers = [...this.#readers]): void {
+    for (const onChange of readers.splice(0, READERS_PER_TURN)) {
+      onChange()
+    }
+    if (readers.length > 0) {
+      this.#runtime.clock.defer(() => this.#wake(readers))
     }
   }
 }

@@ -1,4 +1,5 @@
 /** Reads the records of one response. Nothing queues for a slow client, because each page is read when it is needed. */
+import { onAbort } from '../../../base/abort.js'
 import { TrimmedError } from '../../../base/errors.js'
 import { matches, RecordTerms } from '../../../chain/selector.js'
 import { RESERVED_BYTES_PER_PEER } from '../../logins/server/request-memory.js'
@@ -85,7 +86,9 @@ export class PageReader {
   async *follow (from: Height, waiting: AbortSignal): AsyncGenerator<Delivery> {
     const { followers, partition } = this.#options
     const follower = followers.of(partition, from)
-    const leave = follower.join()
+    let wake = (): void => {}
+    const leave = follower.join(() => wake())
+    const stopListening = onAbort(waiting, () => wake())
     try {
       for (let position = from; !waiting.aborted;) {
         if (position < follower.end) {
@@ -96,10 +99,13 @@ export class PageReader {
           yield { pages: [], end: position, isUpToDate: true, isClosed: true }
           return
         } else {
-          await follower.changed(waiting)
+          await new Promise<void>(resolve => {
+            wake = resolve
+          })
         }
       }
     } finally {
+      stopListening()
       leave()
     }
   }

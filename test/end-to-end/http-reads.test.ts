@@ -467,3 +467,26 @@ describe('reads over HTTP', () => {
     })
   })
 })
+
+describe('reads over HTTP after a recovery', () => {
+  it('get 410 if they have got a record that is lost, and otherwise continue', async () => {
+    const cluster = await VirtualCluster.start(4, { http: true })
+    try {
+      const client = await cluster.operator()
+      const orders = await client.createStream('orders', { content: 'records', replication: 1 })
+      const dead = (await orders.info()).master!.peerId
+      const http = HttpClient.of(cluster, (cluster.indexOf(dead) + 1) % 4)
+      const before = await http.get('stream/orders')
+      const lost = await http.post('stream/orders', '"lost"')
+      cluster.killNode(cluster.indexOf(dead))
+      await client.cluster.remove(dead, { force: true, acceptLoss: true })
+      await client.recoverStream('orders', { acceptLoss: true })
+      succeeded(await http.post('stream/orders', '["new","newer"]'))
+
+      expect(problemIn(await http.get(`stream/orders?offset=${lost.offset}`))).to.equal('410 LostBlocksError')
+      expect((await http.get(`stream/orders?offset=${before.offset}`)).text).to.equal('["new","newer"]')
+    } finally {
+      await cluster.stop()
+    }
+  })
+})

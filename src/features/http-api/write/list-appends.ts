@@ -1,14 +1,15 @@
 /** Appends the records of a request that has no producer, and compares a repeat with what was written first. */
-import { TrimmedError } from '../../../base/errors.js'
+import { LostBlocksError, TrimmedError } from '../../../base/errors.js'
 import { bytesEqual, decodeRecord, FRAME_BYTES_MAX, ID_HEADER, toHex } from '../../../chain/index.js'
 import { partitionOfKey } from '../../../chain/partitioner.js'
 import { ANY_HORIZON } from '../../../client/read/stream-reads.js'
 import { HttpError } from '../problem.js'
 import { COUNT_HEADER } from './request-records.js'
 import type { Height, StreamId, StreamRecord } from '../../../chain/index.js'
-import type { CoreStream } from '../../../client/core-stream.js'
+import type { CoreStream, StreamAppendOptions } from '../../../client/core-stream.js'
 import type { Partition } from '../../../client/partition.js'
 import type { StreamBlock } from '../../../client/read/block.js'
+import type { ListAppendResult } from '../../../client/write/acked-frame.js'
 import type { Batch } from './request-records.js'
 
 /** Where a request's last record is. */
@@ -44,12 +45,7 @@ export async function appendLists (
   let written: Written | undefined
   for (const batch of batches) {
     const hasKey = batch.records.some(({ key }) => key != null)
-    // The node must not sign for its clients, which the library would do for a stream that requires signatures.
-    const result = await stream.append(batch.blocks, {
-      ...condition,
-      partition: hasKey ? undefined : partition,
-      sign: false
-    })
+    const result = await appendForClient(stream, batch, { ...condition, partition: hasKey ? undefined : partition })
     const target = parts.at(result.partition - parts.base)
     const isRepeat = result.repeated === true
     let token = result.tokens[batch.blocks.length - 1]
@@ -68,6 +64,24 @@ export async function appendLists (
   }
 
   return written!
+}
+
+async function appendForClient (
+  stream: CoreStream,
+  { blocks }: Batch,
+  given: Pick<StreamAppendOptions, 'expectTail' | 'partition'>
+): Promise<ListAppendResult> {
+  // The node must not sign for its clients, which the library would do for a stream that requires signatures.
+  const options = { ...given, sign: false }
+  try {
+    return await stream.append(blocks, options)
+  } catch (err) {
+    // The node's writer fails once if a recovery has lost its earlier records, which belong to other requests.
+    if (!(err instanceof LostBlocksError)) {
+      throw err
+    }
+    return await stream.append(blocks, options)
+  }
 }
 
 /** Returns the position of a request with an id, if its last batch is the last that a locked partition has got. */

@@ -1,7 +1,8 @@
 /**
  * Gives random users the same random ACLs in Apache Kafka and in Catenary, lets each user try every API on both, and
  * compares the decisions. It fails if Catenary allows anything that Kafka refuses, or refuses something without a
- * reason on the reference page. Needs a JDK and Maven, and Linux for its loopback addresses.
+ * reason on the reference page. The HTTP API must decide like Kafka too. Needs a JDK and Maven, and Linux for its
+ * loopback addresses.
  *
  *   npm run check -- kafka acls [SEED]
  */
@@ -25,6 +26,7 @@ import {
   throwIfFailed
 } from '../../../test/features/kafka/acl-client.js'
 import { SCRIPTS, withKafka } from '../kafka-logins/programs.js'
+import { expectedOfHttp, probeHttp } from './http-probes.js'
 import { askPatiently, Probes, shareGroupOf, unknownTopicOf } from './probes.js'
 import type { RandomAcls, RandomUser } from '../../../test/access/random-acls.js'
 import type { RawClient } from '../../../test/features/kafka/raw-client.js'
@@ -43,6 +45,8 @@ type Decisions = ReadonlyMap<string, Decision>
 interface Server {
   readonly port: number
   readonly admin: RawClient
+  /** undefined for Kafka */
+  readonly httpPort?: number
 }
 
 /** What explains a refusal: the decisions of Kafka for the same user, and the user's DENYs. */
@@ -88,7 +92,7 @@ async function createAndAwait (admin: RawClient, names: readonly string[]): Prom
 }
 
 /** Returns the decisions of a server for each user. */
-async function runRound ({ port, admin }: Server, { users, acls }: RandomAcls): Promise<Decisions[]> {
+async function runRound ({ port, admin, httpPort }: Server, { users, acls }: RandomAcls): Promise<Decisions[]> {
   throwIfFailed(await admin.ask('DeleteAcls', 1, { filters: [ANY_ACL] }))
   await createAcls(admin, acls)
   await createAndAwait(admin, users.map(({ own }) => own))
@@ -97,12 +101,15 @@ async function runRound ({ port, admin }: Server, { users, acls }: RandomAcls): 
   }
   const known = await admin.ask('Metadata', 12, { topics: null })
   const topicIds = new Map(known.topics!.map(({ name, topicId }) => [name, topicId]))
-  const all = await Promise.all(users.map(async ({ name, address, own }) => {
+  const all = await Promise.all(users.map(async user => {
+    const { name, address, own } = user
+    // These requests come first, because the last of Kafka's requests deletes the topic.
+    const overHttp = httpPort == null ? undefined : await probeHttp(httpPort, user)
     const client = await logIn(port, name, address)
     const probes = new Probes(client, own, topicIds.get(own))
     await probes.run()
     client.close()
-    return probes.decisions
+    return new Map([...probes.decisions, ...overHttp ?? expectedOfHttp(probes.decisions)])
   }))
 
   await createAndAwait(admin, [`after-${users[0]!.name}`])
@@ -217,12 +224,13 @@ const generator = { seed: Number(process.argv[2] ?? 1) }
 const rounds = Array.from({ length: ROUNDS }, (_, round) => randomAcls(generator, `user-${round}`, USERS))
 const users = rounds.flatMap(round => round.users.map(({ name }) => name))
 const folder = await mkdtemp(join(tmpdir(), 'catenary-acls-'))
-const catenary = await startWithUsers(folder)
+const [httpPort] = await freePorts(1) as [number]
+const catenary = await startWithUsers(folder, { httpPorts: [httpPort] })
 try {
   await createUsers(catenary.admin, users)
   const [port, controllerPort] = await freePorts(2) as [number, number]
   const run = async (): Promise<Comparison> =>
-    await compare({ port, admin: await logIn(port, 'admin') }, catenary, rounds)
+    await compare({ port, admin: await logIn(port, 'admin') }, { ...catenary, httpPort }, rounds)
   const { faults, stricter, count, allowed } = await withKafka(
     folder,
     propertiesOf(users, port, controllerPort),

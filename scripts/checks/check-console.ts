@@ -64,9 +64,9 @@ try {
 
   await browser.show(...README_SIZE, 'light')
   await browser.open(`${server.url}#/stream/orders`)
-  await browser.textWith(/blocks?\/s[^]*Verified up to/)
+  await browser.textWith(/records?\/s[^]*Verified up to/)
   await browser.run("document.querySelectorAll('.blocks a')[0].click()")
-  await browser.textWith(/Block [\d,]+ ◆ verified/)
+  await browser.textWith(/Record [\d,]+ ◆ verified/)
   const { data } = await browser.devTools.send('Page.captureScreenshot', { format: 'webp', quality: 65 })
   await writeFile(join(ROOT, 'docs/console.webp'), data, 'base64')
   await take('stream')
@@ -74,7 +74,7 @@ try {
   await browser.open(`${server.url}#/stream/firmware`)
   await browser.textWith(/^firmware[^]*Verified up to/m)
   await browser.run("document.querySelector('.blocks a').click()")
-  await browser.textWith('Block 0 ◆ verified')
+  await browser.textWith('Record 0 ◆ verified')
   await take('bytes')
 
   for (const page of ['streams', 'groups', 'pipelines', 'events'] as const) {
@@ -89,7 +89,7 @@ try {
     )
     if (page === 'pipelines') {
       await browser.run("document.querySelector('.pipelines button').click()")
-      await browser.textWith(/The lineage of [\d,]+ blocks is valid/)
+      await browser.textWith(/The lineage of [\d,]+ records is valid/)
     }
     await take(page)
   }

@@ -2,6 +2,7 @@
 import type { Recovery, Settings } from '../chain/index.js'
 import type { DeadLetter, GroupMember, GroupReport } from '../features/groups/protocol/service.js'
 import type { PipelineReport } from '../features/pipelines/client/pipeline-handle.js'
+import type { ErasureReport } from '../client/admin/erasures.js'
 import type { StreamErasure } from '../client/partitions/stream-erasures.js'
 import type { AccessEntry } from '../protocols/admin/service.js'
 import type { Series } from '../protocols/observe/service.js'
@@ -269,6 +270,8 @@ export type FromWorker =
   /** the newest commands of the catalog, the newest first, and the streams with an unusual erasure within 24 hours */
   | { readonly type: 'recent', readonly events: readonly EventRow[], readonly unusuallyErased: readonly string[] }
   /** `due`: those that a majority lists as due */
+  /** by partition, for those in which an erasure is due */
+  | { readonly type: 'erasure-reports', readonly stream: string, readonly reports: ReadonlyMap<number, ErasureReport> }
   | {
     readonly type: 'erasures',
     readonly stream: string,

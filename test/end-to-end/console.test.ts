@@ -446,7 +446,7 @@ describe('the console', () => {
     expect(await browser.violations()).to.deep.equal([])
 
     await browser.run("document.querySelector('.placement .name').click()")
-    await browser.textWith(/Event loop utilization\s+max: [\d.]+ %[^]*Open shards\s+max: \d/)
+    await browser.textWith(/Event loop utilization\s+max: [\d.]+ %[^]*Open copies\s+max: \d/)
     await browser.run("location.hash = '#/streams'")
     await browser.textWith(/orders[^]*\d+ KiB\s+everything[^]*admin, observe/)
     await orders.group('billing', { from: 'start' }).create()
@@ -456,19 +456,19 @@ describe('the console', () => {
       /Verified up to height [\d,]+, from the stream’s id through its signed seals\. [23] of 3 nodes confirmed/
     )
     await browser.run(
-      "[...document.querySelectorAll('button')].find(one => one.innerText === 'Verify all blocks').click()"
+      "[...document.querySelectorAll('button')].find(one => one.innerText === 'Verify all records').click()"
     )
-    await browser.textWith(/All blocks below height 1,0\d\d are valid/)
+    await browser.textWith(/All records below height 1,0\d\d are valid/)
     await orders.append({ key: 'eve', value: SCRIPT, headers: { type: 'push' } })
     await browser.textWith(SCRIPT)
     await browser.textWith(/Key\s+Headers[^]*eve\s+type: push[^]*billing [\d.]+ \w+ lag/)
     await browser.run("document.querySelector('.blocks a').click()")
-    await browser.textWith(/Block [\d,]+ ◆ verified[^]*Producer/)
+    await browser.textWith(/Record [\d,]+ ◆ verified[^]*Producer/)
     expect(await browser.violations()).to.deep.equal([])
     expect(await browser.run("document.querySelectorAll('main img').length")).to.equal(0)
 
     await browser.open(`${server.url}#/stream/orders?text=needle`)
-    expect(await browser.textWith(/1 block found in [\d,]+/)).to.contain('"order":500').and.not.contain('"order":499')
+    expect(await browser.textWith(/1 record found in [\d,]+/)).to.contain('"order":500').and.not.contain('"order":499')
 
     const proof = Buffer.from(encodeProof(await orders.prove({ height: 5 }))).toString()
     const drop = async (name: string, text: string): Promise<void> => {
@@ -479,16 +479,32 @@ describe('the console', () => {
       }`)
     }
     await drop('good.json', proof)
-    expect(await browser.textWith('good.json is valid.')).to.match(/Block 5 of stream orders: {"order":\d,"paid":100/)
+    expect(await browser.textWith('good.json is valid.')).to.match(/Record 5 of stream orders: {"order":\d,"paid":100/)
     await drop('forged.json', proof.replace(/"end": ?\d/, '$&1'))
     await browser.textWith('forged.json is invalid:')
 
     const stopForging = forge(cluster, orders.id)
     await browser.open(`${server.url}#/stream/orders?from=0`)
-    const text = await browser.textWith(/sent invalid data[^]*100 blocks found/).finally(stopForging)
+    const text = await browser.textWith(/sent invalid data[^]*100 records found/).finally(stopForging)
     expect(text).to.match(/✖ 1 invalid[^]*node-\d sent invalid data/).and.contain('"order":0,')
     expect(await browser.run("document.querySelectorAll('.blocks .mark.verified').length")).to.equal(100)
     expect(browser.messages).to.deep.equal([])
+  })
+
+  it('shows whole keys, and no current values of an event store (requires Chromium)', async function () {
+    if (browser == null) {
+      return lacks(this, 'Chromium')
+    }
+    const events = await (await cluster.operator()).createStream('events', { indexedHeaders: ['type'] })
+    const key = 'c0ffee00-0000-4000-8000-000000000001'
+    await events.append({ key, value: '{}' })
+    await browser.open(`${server.url}#/stream/events`)
+
+    expect(await browser.textWith(key)).to.not.contain('Current values')
+    expect(await browser.run("(key => key.scrollWidth - key.clientWidth)(document.querySelector('td.key'))")).to.equal(
+      0
+    )
+    await events.remove()
   })
 
   it('shows large and binary blocks, and when a stream is removed (requires Chromium)', async function () {
@@ -504,7 +520,7 @@ describe('the console', () => {
     await browser.run("document.querySelectorAll('.blocks a')[0].click()")
     await browser.textWith('The first 16 KiB of 977 KiB')
     await browser.run("document.querySelectorAll('.blocks a')[1].click()")
-    await browser.textWith(/Block 0 ◆ verified[^]*000000 {2}ff fe 41/)
+    await browser.textWith(/Record 0 ◆ verified[^]*000000 {2}ff fe 41/)
     await blobs.remove()
     await browser.textWith('Could not read blobs')
     expect(browser.messages).to.deep.equal([])
@@ -521,7 +537,7 @@ describe('the console', () => {
     const value = async (): Promise<string> => await browser!.run("document.querySelector('pre').textContent")
 
     await browser.open(`${server.url}#/stream/people?block=${token}`)
-    await browser.textWith(/Block 0 ◆ verified[^]*tombstone/)
+    await browser.textWith(/Record 0 ◆ verified[^]*tombstone/)
     expect(await value()).to.equal('{\n  "id": 1669859068457630012,\n  "paid": [\n    20.10\n  ]\n}')
     await browser.run("document.querySelectorAll('.fold')[1].click()")
     await browser.textWith('[ … ]')
@@ -530,13 +546,17 @@ describe('the console', () => {
 
     await people.erase([0], { delayMs: 0, reference: 'TICKET-9' })
     for (const isReloaded of [false, true]) {
-      await (isReloaded ? browser.open(`${server.url}?again#/stream/people?block=${token}`) : undefined)
+      if (isReloaded) {
+        await people.erasures.gone()
+        await browser.open(`${server.url}?again#/stream/people?block=${token}`)
+        await browser.textWith(/1, at height 0\s+done/)
+      }
       const text = await browser.textWith(/Its data was erased[^]*tombstone[^]*erased[^]*1, at height 0[^]*TICKET-9/)
       expect(text).to.not.contain('1669859068457630012').and.not.match(/\bada\b/) // A hash can contain these letters.
     }
     await browser.run("location.hash = '#/events'")
     await browser.textWith(
-      /requested erasure \d+ of 1 block in people at height 0, due immediately, reference TICKET-9/
+      /requested erasure \d+ of 1 record in people at height 0, due immediately, reference TICKET-9/
     )
     await browser.run("location.hash = '#/'")
     await browser.textWith(/unusual erasure was requested in people[^]*catenary stream erasures people/)
@@ -583,7 +603,7 @@ describe('the console', () => {
       await browser.open(own.link)
       await browser.textWith('3 nodes')
       await browser.run("location.hash = '#/groups'")
-      await browser.textWith(/workers[^]*Groups of Kafka clients[^]*reporting\s+orders\s+777\s+~2\d\d blocks/)
+      await browser.textWith(/workers[^]*Groups of Kafka clients[^]*reporting\s+orders\s+777\s+~2\d\d records/)
       await browser.run("location.hash = '#/group/jobs/workers'")
       await browser.textWith('Members move each dead letter to jobs.dead.')
       await browser.run("location.hash = '#/pipelines'")
@@ -620,20 +640,20 @@ describe('the console', () => {
       await browser.textWith(/clicks\/0[^]*counting lag 3[^]*clicks\/1[^]*clicks\/2[^]*counting lag 1/)
       expect(await browser.violations()).to.deep.equal([])
       await browser.run("location.hash = '#/stream/clicks'")
-      await browser.textWith(/3 partitions[^\n]* 4 blocks[^]*in 2[^]*clicks\/0[^\n]*counting lag 3[^]*clicks\/2/)
+      await browser.textWith(/3 partitions[^\n]* 4 records[^]*in 2[^]*clicks\/0[^\n]*counting lag 3[^]*clicks\/2/)
       await browser.textWith(/(in 0[^]*){3}/)
       expect(await browser.violations()).to.deep.equal([])
       await browser.run(
         "[...document.querySelectorAll('.blocks tr')].find(row => /in 2/.test(row.innerText)).querySelector('a').click()"
       )
-      await browser.textWith(/Block 0 ◆ verified[^]*in 2[^]*Producer/)
+      await browser.textWith(/Record 0 ◆ verified[^]*in 2[^]*Producer/)
       await browser.textWith(new RegExp(`Author\\s+${operator.peerId}`))
       await browser.run(
-        "[...document.querySelectorAll('button')].find(one => one.innerText === 'Verify all blocks').click()"
+        "[...document.querySelectorAll('button')].find(one => one.innerText === 'Verify all records').click()"
       )
-      await browser.textWith('All blocks of all partitions are valid')
+      await browser.textWith('All records of all partitions are valid')
       await browser.run("location.hash = '#/stream/clicks?text=in'")
-      await browser.textWith(/^4 blocks found in 4/m)
+      await browser.textWith(/^4 records found in 4/m)
       await browser.run("location.hash = '#/stream/clicks/0'")
       await browser.textWith(/clicks\/0[^]*a partition of clicks[^]*in 0[^]*counting/)
     } finally {
@@ -668,7 +688,7 @@ describe('the console', () => {
         new RegExp(`prices 2 partitions[^\\n]*\\s${survivors}\\s[^\\n]*the latest record of each key`)
       )
       await browser.run("location.hash = '#/stream/closed?text=needle'")
-      await browser.textWith(/1 block found[^]*kept needle/)
+      await browser.textWith(/1 record found[^]*kept needle/)
       await browser.run("location.hash = '#/stream/closed'")
       await browser.textWith(/trimmed[^]*◆\s*locked/)
 
@@ -704,13 +724,13 @@ describe('the console', () => {
       await browser.run("location.hash = '#/stream/shop'")
       await browser.page.fill('[name=header]', 'customer=c1')
       await browser.page.press('[name=header]', 'Enter')
-      await browser.textWith(/^100 blocks found in 100,[^]*sale 448\.[^]*sale 151\./m)
+      await browser.textWith(/^100 records found in 100,[^]*sale 448\.[^]*sale 151\./m)
       await browser.run("location.hash = '#/stream/shop?header=customer%3Dc1&text=sale+4.'")
-      await browser.textWith(/^1 block found in 150,/m)
+      await browser.textWith(/^1 record found in 150,/m)
       await browser.run("location.hash = '#/stream/shop?header=customer%3Dc1&from=30&text=sale+44'")
-      await browser.textWith(/^3 blocks found in 140,[^]*sale 442[^]*sale 448/m)
+      await browser.textWith(/^3 records found in 140,[^]*sale 442[^]*sale 448/m)
       await browser.run("location.hash = '#/stream/shop?header=till%3Dt1'")
-      await browser.textWith(/^9 blocks found in 450,/m)
+      await browser.textWith(/^9 records found in 450,/m)
       expect(await browser.violations()).to.deep.equal([])
     } finally {
       await browser.open('about:blank')
@@ -786,7 +806,7 @@ describe('the console', () => {
       await browser.run("location.hash = '#/stream/ledger'")
       await browser.textWith(`catenary grant ${subject} read ledger`)
       await operator.access.grant({ subject, rights: ['read'], streams: '*' })
-      await browser.textWith('The stream has no blocks yet')
+      await browser.textWith('The stream has no records yet')
 
       await browser.open(`http://127.0.0.1:${site.port}/?again`)
       await browser.textWith('1 node, 1 stream')
@@ -830,11 +850,11 @@ describe('the console', () => {
       await Promise.all([failing.stopNode(1), failing.stopNode(2)])
       await browser.open(`${own.url}?again#/stream/ledger?block=${token}`)
       await browser.textWith(
-        /✖ no majority[^]*The name is not confirmed[^]*No majority has confirmed [12] blocks?[^]*Block \d ◇ linked/
+        /✖ no majority[^]*The name is not confirmed[^]*No majority has confirmed [12] records?[^]*Record \d ◇ linked/
       )
       expect((await marks())[0]).to.equal('linked')
       await browser.open(`${own.url}?again#/stream/ledger?text=ada`)
-      await browser.textWith('1 block found')
+      await browser.textWith('1 record found')
       expect(await marks()).to.deep.equal(['linked'])
 
       await browser.open(`${own.url}?again#/stream/ledger`)
@@ -902,7 +922,7 @@ describe('the console', () => {
 
     try {
       await browser.open(own.link)
-      await browser.textWith(/Verified 1 block\.[^]*hello/)
+      await browser.textWith(/Verified 1 record\.[^]*hello/)
       await greetings.append(SCRIPT)
       await browser.textWith(SCRIPT)
       expect(browser.messages).to.deep.equal([])

@@ -2,6 +2,7 @@
 import { writeFile } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { encodeErasureFile, toBase64, toHex } from '../../chain/index.js'
+import { erasureStateOf } from '../../client/admin/erasure-state.js'
 import { textOption } from '../syntax/arguments.js'
 import { defineCommand } from '../command.js'
 import { formatCount, formatTime } from '../syntax/sizes.js'
@@ -53,7 +54,7 @@ export const erasuresCommand = defineCommand(
       if (statement != null) {
         await writeStatement(resolve(cwd, statement), all, signal)
         output.note(`wrote ${statement}. To check it: catenary verify-proof ${statement}`)
-        if (all.some(({ erasures, report }) => erasures.some(one => stateOf(one, report) === 'in progress'))) {
+        if (all.some(({ erasures, report }) => erasures.some(one => erasureStateOf(one, report) === 'in progress'))) {
           throw new Error(`${statement} is incomplete, because not all nodes have destroyed the data. Add --wait`)
         }
       }
@@ -90,14 +91,6 @@ async function writeStatement (path: string, all: readonly StreamReport[], signa
   await writeFile(path, encodeErasureFile(evidence))
 }
 
-function stateOf ({ due, canceled }: Erasure, { statements, missing }: ErasureReport): string {
-  if (due == null) {
-    return canceled == null ? 'pending' : 'canceled'
-  }
-
-  return missing.length === 0 && statements.every(({ asOf }) => asOf > due) ? 'done' : 'in progress'
-}
-
 function linesOf ({ stream, erasures, report }: StreamReport, output: Output): string[] {
   if (erasures.length === 0) {
     return [`no data of ${stream.name} was erased`]
@@ -105,7 +98,7 @@ function linesOf ({ stream, erasures, report }: StreamReport, output: Output): s
   const table = makeTable(['erasure', 'state', 'blocks', 'requested', 'by', 'reference'])
   for (const erasure of erasures) {
     const { height, dueAt, blocks, requestedAt, by, reference } = erasure
-    const state = stateOf(erasure, report)
+    const state = erasureStateOf(erasure, report)
     const shown = state === 'pending' ? `pending until ${formatTime(dueAt)}` : state
     table.push([height, shown, blocks, formatTime(requestedAt), output.named(by), reference])
   }
@@ -123,7 +116,7 @@ function linesOf ({ stream, erasures, report }: StreamReport, output: Output): s
 function jsonOf ({ stream, erasures, report }: StreamReport): object {
   return {
     name: stream.name,
-    erasures: erasures.map(erasure => ({ ...erasure, state: stateOf(erasure, report) })),
+    erasures: erasures.map(erasure => ({ ...erasure, state: erasureStateOf(erasure, report) })),
     statements: report.statements.map(statement => ({
       ...statement,
       erasuresDigest: toHex(statement.erasuresDigest),

@@ -31,7 +31,7 @@ export function Detail (
   if (block == null) {
     return (
       <section class='detail'>
-        <h2>Block</h2>
+        <h2>Record</h2>
         <p class='quiet'>{failed.block?.message ?? 'Reading …'}</p>
         <button type='button' onClick={close}>Close</button>
       </section>
@@ -46,7 +46,7 @@ export function Detail (
   return (
     <section class='detail' aria-labelledby='block'>
       <h2 id='block'>
-        Block {count(height)} <MarkOf mark={mark} />
+        Record {count(height)} <MarkOf mark={mark} />
       </h2>
       <p class='formats'>
         {(absent == null ? FORMATS.slice(FORMATS.indexOf(suited)) : []).map(each => (
@@ -131,7 +131,7 @@ function BlockFacts ({ block, token, name, isUtc, problem, saveProof }: BlockFac
       <dt>Author</dt>
       {author == null ? <dd>no valid signature</dd> : <dd class='mono'>{author}</dd>}
       <dt>Producer</dt>
-      <dd class='mono'>{producer.slice(0, 12)}…{sequence === 0 ? '' : `, block ${count(sequence)}`}</dd>
+      <dd class='mono'>{producer.slice(0, 12)}…{sequence === 0 ? '' : `, record ${count(sequence)}`}</dd>
       <dt>Previous</dt>
       <dd class='mono'>{previous.slice(0, 16)}…</dd>
       <dt>Token</dt>

@@ -13,6 +13,11 @@ import type { Search } from './address.js'
 import type { State } from './state.js'
 import type { StreamPageProps } from './stream-page-props.js'
 
+/** The column of keys grows in steps of this many characters. */
+const KEY_STEP = 8
+/** A UUID fits into this many characters. */
+const KEY_CHARACTERS_MAX = 40
+
 export function Blocks (
   { stream, place, state, go, setUtc, stopSearch }: StreamPageProps & { readonly stream: StreamView }
 ): JSX.Element {
@@ -31,7 +36,7 @@ export function Blocks (
 
   return (
     <section aria-labelledby='blocks'>
-      <h2 id='blocks'>Blocks</h2>
+      <h2 id='blocks'>Records</h2>
       <SearchForm key={JSON.stringify(place.search)} place={place} isRecord={isRecord} go={go} />
       <p class='quiet' role='status'>
         {isHeld ? 'The list waits while the pointer is over it.' : statusOf(stream, place.search)}{' '}
@@ -41,14 +46,14 @@ export function Blocks (
         ? ''
         : (
           <p class='lacking'>
-            These are only the blocks of the first {whole.read} partitions. To see another one, select it below.
+            These are only the records of the first {whole.read} partitions. To see another one, select it below.
           </p>
         )}
       {skipped === 0
         ? ''
         : (
           <p class='quiet'>
-            This page has left out {counted(skipped, 'block')}, because blocks arrive faster than it can verify them.
+            This page has left out {counted(skipped, 'record')}, because records arrive faster than it can verify them.
           </p>
         )}
       <div class='scroll' tabIndex={0} role='group' aria-labelledby='blocks'>
@@ -71,7 +76,7 @@ export function Blocks (
                   Time{isUtc ? ' (UTC)' : ''}
                 </button>
               </th>
-              {isRecord ? <th scope='col' class='key'>Key</th> : ''}
+              {isRecord ? <th scope='col' class='key' style={{ width: keyWidthOf(rows) }}>Key</th> : ''}
               {hasHeaders ? <th scope='col' class='headers'>Headers</th> : ''}
               <th scope='col' class='wide'>{isRecord ? 'Value' : 'Data'}</th>
               <th scope='col' class='number bytes'>Bytes</th>
@@ -106,6 +111,14 @@ export function Blocks (
   )
 }
 
+/** Returns a width for the keys that rarely changes while rows come and go. */
+function keyWidthOf (rows: readonly BlockRow[]): string {
+  const longest = Math.max(1, ...rows.map(({ key = '' }) => key.length))
+  const characters = Math.min(Math.ceil(longest / KEY_STEP) * KEY_STEP, KEY_CHARACTERS_MAX)
+
+  return `calc(${characters}ch + 1.5rem)`
+}
+
 function NoRows (
   { stream: { name, end, isEmpty, locked }, state }: { readonly stream: StreamView, readonly state: State }
 ): JSX.Element {
@@ -120,10 +133,10 @@ function NoRows (
   return (
     <p class='quiet'>
       {locked
-        ? 'The stream has no blocks.'
+        ? 'The stream has no records.'
         : (
           <>
-            {end === 0 ? 'The stream has no blocks yet.' : 'The stream has no blocks with data now.'}{' '}
+            {end === 0 ? 'The stream has no records yet.' : 'The stream has no records with data now.'}{' '}
             <Command text={`echo hello | catenary append ${name}`} />
           </>
         )}
@@ -134,13 +147,13 @@ function NoRows (
 function statusOf ({ rows, search, isSample }: StreamView, wanted: Search | undefined): string {
   if (wanted == null) {
     return isSample
-      ? 'Live: blocks arrive too fast to read them, so this is a sample. Search from a height to see all of them.'
-      : 'Live: the newest blocks appear first.'
+      ? 'Live: records arrive too fast to read them, so this is a sample. Search from a height to see all of them.'
+      : 'Live: the newest records appear first.'
   }
   if (search == null) {
     return 'Searching …'
   }
-  const found = `${counted(rows.length, 'block')} found in ${count(search.blocks)}, ${size(search.bytes)} read.`
+  const found = `${counted(rows.length, 'record')} found in ${count(search.blocks)}, ${size(search.bytes)} read.`
   if (search.done) {
     return found
   }
@@ -214,7 +227,9 @@ function BlockLine (
       </th>
       {isWhole ? <td class='number'>{row.partition}</td> : ''}
       <td class='mono'>{time(timestamp, isUtc)}</td>
-      {isRecord ? <td class='key'>{key ?? <span class='quiet'>{absent === 'erased' ? '' : 'none'}</span>}</td> : ''}
+      {isRecord
+        ? <td class='key' title={key}>{key ?? <span class='quiet'>{absent === 'erased' ? '' : 'none'}</span>}</td>
+        : ''}
       {hasHeaders ? <td class='headers' title={headerPreview}>{headerPreview}</td> : ''}
       {absent == null ? <td class='mono value'>{preview}</td> : (
         <td>

@@ -185,7 +185,7 @@ function Box (
           <a
             {...shared}
             href={hashOf({ page: 'stream', name, search, token: undefined })}
-            title={`Show the blocks from height ${count(from)}: ${count(to - from)} in this segment`}
+            title={`Show the records from height ${count(from)}: ${count(to - from)} in this segment`}
           >
             {title} {kind === 'open' ? '' : 'from '}
             {count(from)}

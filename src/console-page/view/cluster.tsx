@@ -71,7 +71,7 @@ export function ClusterPage (
         <span class='quiet'>
           {known.length === 0
             ? ''
-            : `${counted(known.reduce((sum, rate) => sum + rate, 0), 'block')}/s · ${
+            : `${counted(known.reduce((sum, rate) => sum + rate, 0), 'record')}/s · ${
               size(streams.reduce((sum, { bytesPerSecond = 0 }) => sum + bytesPerSecond, 0))
             }/s`}
         </span>
@@ -208,8 +208,8 @@ function Placement (
             )}
             <tr>
               <th scope='col'>Stream</th>
-              <th scope='col' class='number'>Blocks/s</th>
-              <th scope='col' class='number end'>Blocks</th>
+              <th scope='col' class='number'>Records/s</th>
+              <th scope='col' class='number end'>Records</th>
               {nodes.map(node => (
                 <th scope='col' key={node.peerId} class='node'>
                   <NodeHead node={node} isWide={isWide} />
@@ -330,7 +330,7 @@ function WriteRate ({ state: { rates, ratesCommand, recent, session } }: { reado
   return (
     <section aria-labelledby='rate'>
       <h2 id='rate'>
-        Write rate <span class='quiet'>blocks/s</span> <MarkOf mark='reported' />
+        Write rate <span class='quiet'>records/s</span> <MarkOf mark='reported' />
       </h2>
       {rates == null
         ? <Waiting command={ratesCommand} />

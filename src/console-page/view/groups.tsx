@@ -68,7 +68,7 @@ function KafkaGroups (
             title: 'Lag',
             isNumber: true,
             value: row => lagOf(row) ?? 0,
-            cell: row => lagOf(row) == null ? '' : `~${counted(lagOf(row)!, 'block')}`
+            cell: row => lagOf(row) == null ? '' : `~${counted(lagOf(row)!, 'record')}`
           },
           {
             title: 'Committed',
@@ -116,7 +116,7 @@ function GroupTable ({ state }: { readonly state: State }): JSX.Element {
           title: 'Lag',
           isNumber: true,
           value: ({ lagBlocks }) => lagBlocks,
-          cell: ({ lagBlocks, isEstimate }) => `${isEstimate ? '~' : ''}${counted(lagBlocks, 'block')}`
+          cell: ({ lagBlocks, isEstimate }) => `${isEstimate ? '~' : ''}${counted(lagBlocks, 'record')}`
         },
         {
           title: 'Oldest',
@@ -184,7 +184,7 @@ function Group (
         <div class='banner warn'>
           <span>
             <span aria-hidden='true'>▲</span> <strong>The group is paused:</strong> {paused}.
-            {resumesItself ? ' It tries a block from time to time, and resumes once one succeeds.' : ''}
+            {resumesItself ? ' It tries a record from time to time, and resumes once one succeeds.' : ''}
           </span>
           <Command text={`catenary group resume ${of} ${group}`} />
         </div>
@@ -192,7 +192,7 @@ function Group (
       {full === '' ? '' : (
         <div class='banner warn'>
           <span>
-            <span aria-hidden='true'>▲</span> <strong>The group accepts no new blocks:</strong> {full}.
+            <span aria-hidden='true'>▲</span> <strong>The group accepts no new records:</strong> {full}.
           </span>
         </div>
       )}
@@ -200,7 +200,7 @@ function Group (
       {lags == null ? '' : (
         <section aria-labelledby='lag'>
           <h2 id='lag'>
-            Lag <span class='quiet'>age of the oldest block that isn’t completed</span>
+            Lag <span class='quiet'>age of the oldest record that isn’t completed</span>
           </h2>
           <Chart
             name='Lag'
@@ -237,16 +237,16 @@ function Position (
         </div>
         <div>
           <dt>Lag</dt>
-          <dd>{counted(lagBlocks, 'block')}{oldestMs == null ? '' : `, ${duration(oldestMs)}`}</dd>
+          <dd>{counted(lagBlocks, 'record')}{oldestMs == null ? '' : `, ${duration(oldestMs)}`}</dd>
         </div>
         <div>
           <dt>Leased</dt>
-          <dd>{counted(leased, 'block')}</dd>
+          <dd>{counted(leased, 'record')}</dd>
         </div>
         {lost === 0 ? '' : (
           <div>
             <dt>Trimmed before they were handled</dt>
-            <dd>{counted(lost, 'block')}</dd>
+            <dd>{counted(lost, 'record')}</dd>
           </div>
         )}
       </dl>
@@ -269,7 +269,7 @@ function Members ({ info: { of, group }, members }: Pick<GroupDetail, 'info' | '
             value: ({ peer }) => peer,
             cell: ({ peer }) => <span title={peer}>{peer === '' ? 'not heard of yet' : shortPeer(peer)}</span>
           },
-          { title: 'Blocks', isNumber: true, value: ({ holds }) => holds, cell: ({ holds }) => count(holds) },
+          { title: 'Records', isNumber: true, value: ({ holds }) => holds, cell: ({ holds }) => count(holds) },
           { title: 'Accepts', isNumber: true, cell: ({ credit }) => count(credit) },
           {
             title: 'Last heard from',

@@ -12,9 +12,9 @@ const seconds: Format = value => value < 1 ? `${amount(value * 1000)} ms` : `${a
 export const METRICS: Readonly<Record<string, ReadonlyArray<readonly [name: string, title: string, format: Format]>>> =
   {
     Traffic: [
-      ['catenary_appended_blocks_total', 'Blocks appended', rate],
+      ['catenary_appended_blocks_total', 'Records appended', rate],
       ['catenary_appended_bytes_total', 'Bytes appended', byteRate],
-      ['catenary_read_blocks_total', 'Blocks read', rate],
+      ['catenary_read_blocks_total', 'Records read', rate],
       ['catenary_read_bytes_total', 'Bytes read', byteRate],
       ['catenary_append_seconds', 'Append latency, p99', seconds],
       ['catenary_sync_seconds', 'Sync latency, p99', seconds],
@@ -30,17 +30,17 @@ export const METRICS: Readonly<Record<string, ReadonlyArray<readonly [name: stri
     Replication: [
       ['catenary_masterships', 'Masterships', count],
       ['catenary_elections_total', 'Elections won', rate],
-      ['catenary_lag_blocks', 'Lag of the slowest shard, blocks', count],
+      ['catenary_lag_blocks', 'Lag of the slowest copy, records', count],
       ['catenary_mailbox_messages', 'Messages in the fullest mailbox', count],
       ['catenary_members:no', 'Unreachable nodes', count],
-      ['catenary_silent_shards', 'Silent shards', count],
-      ['catenary_masterless_shards', 'Shards without a master', count],
-      ['catenary_short_segments', 'Segments with too few shards', count]
+      ['catenary_silent_shards', 'Silent copies', count],
+      ['catenary_masterless_shards', 'Copies without a master', count],
+      ['catenary_short_segments', 'Segments with too few copies', count]
     ],
     Storage: [
-      ['catenary_shards:opened', 'Open shards', count],
-      ['catenary_shards:sealed', 'Sealed shards', count],
-      ['catenary_shards:quarantined', 'Quarantined shards', count],
+      ['catenary_shards:opened', 'Open copies', count],
+      ['catenary_shards:sealed', 'Sealed copies', count],
+      ['catenary_shards:quarantined', 'Quarantined copies', count],
       ['catenary_missing_segments', 'Missing segments', count],
       ['catenary_copies_pending', 'Segments to copy', count],
       ['catenary_copied_bytes_total', 'Bytes copied', byteRate],

@@ -197,7 +197,7 @@ function Header (
       {invalid.length === 0 && verifiedBlocks === 0
         ? ''
         : (
-          <span class={`pill ${invalid.length > 0 ? 'bad' : 'verified'}`} title='Blocks that this page has checked'>
+          <span class={`pill ${invalid.length > 0 ? 'bad' : 'verified'}`} title='Records that this page has checked'>
             {invalid.length > 0 ? `✖ ${invalid.length} invalid` : `◆ ${count(verifiedBlocks)} verified`}
           </span>
         )}
@@ -330,9 +330,9 @@ function Proof (
       <p class='banner verified' role='status'>
         <span>
           <span aria-hidden='true'>◆</span> <strong>{name} is valid.</strong>{' '}
-          {to - from === 1 ? `Block ${count(from)}` : `Blocks ${count(from)} to ${count(to - 1)}`} of{' '}
+          {to - from === 1 ? `Record ${count(from)}` : `Records ${count(from)} to ${count(to - 1)}`} of{' '}
           {streamName == null
-            ? `stream ${stream}. Compare this id with the one that you expect, because anyone can prove blocks of their own cluster`
+            ? `stream ${stream}. Compare this id with the one that you expect, because anyone can prove records of their own cluster`
             : `stream ${streamName}`}: <code>{preview}</code>
         </span>
       </p>

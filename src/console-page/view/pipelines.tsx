@@ -75,7 +75,7 @@ function Pipeline (
         />
         <span class='hidden'>writes to</span>
         <span>
-          {isRunning ? `● running, ${counted(rate, 'block')}/s` : '▲ stopped'}, {lagWords(lag, upTo)}
+          {isRunning ? `● running, ${counted(rate, 'record')}/s` : '▲ stopped'}, {lagWords(lag, upTo)}
         </span>
       </div>
       <a class='box' href={streamHash(target)}>{target}</a>
@@ -116,7 +116,7 @@ function lagWords (lag: number | undefined, upTo: number): string {
     return `done below height ${count(upTo)}`
   }
 
-  return lag === 0 ? 'no lag' : `${counted(lag, 'block')} behind`
+  return lag === 0 ? 'no lag' : `${counted(lag, 'record')} behind`
 }
 
 function LineageMark ({ state }: Pick<Lineage, 'state'>): JSX.Element {

@@ -68,7 +68,7 @@ export function problemsIn (
         title: `An unusual erasure was requested${
           unusuallyErased.length === 0 ? '' : ` in ${listed(unusuallyErased)}`
         } within the last 24 hours.`,
-        text: 'It could not be canceled, or covers more than 10,000 blocks. If it is unexpected, a key was stolen.',
+        text: 'It could not be canceled, or covers more than 10,000 records. If it is unexpected, a key was stolen.',
         command: unusuallyErased.length === 0 ? undefined : `catenary stream erasures ${unusuallyErased[0]}`,
         link: hashOf({ page: 'events' }),
         runbook: 'CatenaryErasureUnusual'
@@ -99,7 +99,7 @@ export function problemsIn (
       ['has no master.', 'have no master.'],
       {
         isSevere: true,
-        text: 'Writers wait for an election. That takes a majority of the nodes, as do reads of the newest blocks',
+        text: 'Writers wait for an election. That takes a majority of the nodes, as do reads of the newest records',
         runbook: 'CatenaryQuorumLost'
       }
     ),
@@ -135,7 +135,7 @@ export function problemsIn (
       ) => ({
         isSevere: false,
         title: `Pipeline ${name} to ${target} has stopped.`,
-        text: `It is ${counted(lag, 'block')} behind ${source}.`,
+        text: `It is ${counted(lag, 'record')} behind ${source}.`,
         command: `catenary pipeline list ${target}`,
         runbook: 'CatenaryPipelineStopped',
         link: hashOf({ page: 'pipelines' })
@@ -261,7 +261,7 @@ export function problemsOfNode (
       lastCopies > 0,
       true,
       'CatenaryBlocksLost',
-      'has committed blocks that the other nodes have lost',
+      'has committed records that the other nodes have lost',
       `It keeps them in ${counted(lastCopies, 'segment')}, but readers don’t get them.`
     ),
     ...found(
@@ -276,7 +276,7 @@ export function problemsOfNode (
       true,
       'CatenarySegmentsMissing',
       `lacks ${counted(missingSegments, 'segment')}`,
-      'No available node has a copy, so these blocks can’t be read.'
+      'No available node has a copy, so these records can’t be read.'
     ),
     ...found(
       free < Math.max(FREE_BYTES_MIN, capacityBytes / 10) || isFullSoon,
@@ -363,7 +363,7 @@ export function problemsOfNode (
         true,
         'CatenaryArchiveDamaged',
         `has found ${counted(damagedObjects, 'damaged segment')} in the archive`,
-        'Reads of those blocks fail.'
+        'Reads of those records fail.'
       ),
       ...found(
         hasInvalidClaim,

@@ -45,6 +45,7 @@ export interface State {
   readonly group: Message<'group'>['detail'] | undefined
   readonly pipelines: Message<'pipelines'> | undefined
   readonly erasures: Message<'erasures'> | undefined
+  readonly erasureReports: Message<'erasure-reports'> | undefined
   readonly events: Message<'events'> | undefined
   readonly access: Message<'access'> | undefined
   readonly stream: StreamView | undefined
@@ -72,6 +73,7 @@ export function initialState (place: Place): State {
     groups: undefined,
     kafkaGroups: undefined,
     erasures: undefined,
+    erasureReports: undefined,
     streamGroups: undefined,
     lags: undefined,
     metrics: undefined,
@@ -147,6 +149,8 @@ export function received (state: State, message: FromWorker): State {
       return { ...state, kafkaGroups: message }
     case 'erasures':
       return { ...state, erasures: message }
+    case 'erasure-reports':
+      return { ...state, erasureReports: message }
     case 'group': {
       const { of, group } = message.detail.info
       return place.page === 'group' && place.stream === of && place.name === group

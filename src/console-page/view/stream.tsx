@@ -14,9 +14,11 @@ import { streamStateOf } from './stream-state.js'
 import { Detail } from './block-detail.js'
 import { Blocks } from './block-list.js'
 import { grantRows } from '../../access/grant-rows.js'
+import { erasureStateOf } from '../../client/admin/erasure-state.js'
 import { isMerged } from '../../protocols/admin/merged-erasure.js'
 import type { ComponentChildren, JSX } from 'preact'
 import type { BlockRow, StreamView } from '../messages.js'
+import type { ErasureReport } from '../../client/admin/erasures.js'
 import type { StreamErasure } from '../../client/partitions/stream-erasures.js'
 import type { AccessEntry } from '../../protocols/admin/service.js'
 import type { State } from './state.js'
@@ -56,7 +58,7 @@ export function StreamPage (props: StreamPageProps): JSX.Element {
   // report it. The blocks beyond the reported end are added to the number of blocks that is shown.
   const { open } = whole == null && entry != null ? entry.parts[0]! : {}
   const newer = open != null && open.number === stream.segments.at(-1)!.number ? Math.max(0, stream.end - open.end) : 0
-  const blocks = kept == null ? '' : counted(kept.blocks + newer, 'block')
+  const blocks = kept == null ? '' : counted(kept.blocks + newer, 'record')
   const blocksPerSecond = whole == null ? stream.blocksPerSecond : entry && totalOf(entry, row => row.blocksPerSecond)
   const copies = Math.min(
     replication,
@@ -71,6 +73,7 @@ export function StreamPage (props: StreamPageProps): JSX.Element {
   const groups = streamGroups?.of === place.name ? streamGroups.rows : []
   const [kind, text] = PILLS[condition]
   const { erasures = [], due = [] } = props.state.erasures?.stream === stream.id ? props.state.erasures : {}
+  const { reports } = props.state.erasureReports?.stream === stream.id ? props.state.erasureReports : {}
 
   return (
     <main>
@@ -93,7 +96,7 @@ export function StreamPage (props: StreamPageProps): JSX.Element {
         </span>
         {locked ? '' : (
           <span class='rate'>
-            {blocksPerSecond == null ? '' : `${counted(blocksPerSecond, 'block')}/s`}{' '}
+            {blocksPerSecond == null ? '' : `${counted(blocksPerSecond, 'record')}/s`}{' '}
             {whole == null ? <Sparkline values={rates?.streams.get(stream.id)} /> : ''}
           </span>
         )}
@@ -156,7 +159,7 @@ export function StreamPage (props: StreamPageProps): JSX.Element {
           : <Detail {...props} block={block && withoutErased(block, due)} token={place.token} />}
         <div>
           <Blocks {...props} stream={{ ...stream, rows: stream.rows.map(row => withoutErased(row, due)) }} />
-          {settings.keyIndex !== true || wholeName !== name ? '' : (
+          {settings.compact == null || wholeName !== name ? '' : (
             <Values
               name={name}
               values={values?.name === place.name && values.find === (place.find ?? '')
@@ -172,7 +175,9 @@ export function StreamPage (props: StreamPageProps): JSX.Element {
       {whole == null
         ? <Chain stream={stream} groups={groups} nodes={cluster?.nodes ?? []} />
         : <Partitions state={props.state} groups={groups} parts={entry?.parts ?? []} views={views} />}
-      {erasures.length === 0 ? '' : <Erasures name={name} erasures={erasures} isWhole={whole != null} />}
+      {erasures.length === 0
+        ? ''
+        : <Erasures name={name} erasures={erasures} reports={reports} isWhole={whole != null} />}
     </main>
   )
 }
@@ -187,9 +192,10 @@ function withoutErased<Row extends BlockRow> (row: Row, due: readonly StreamEras
 }
 
 function Erasures (
-  { name, erasures, isWhole }: {
+  { name, erasures, reports, isWhole }: {
     readonly name: string,
     readonly erasures: readonly StreamErasure[],
+    readonly reports: ReadonlyMap<number, ErasureReport> | undefined,
     readonly isWhole: boolean
   }
 ): JSX.Element {
@@ -208,7 +214,7 @@ function Erasures (
         columns={[
           { title: 'Erasure', cell: erasure => isMerged(erasure) ? 'older ones' : erasure.height },
           {
-            title: 'Blocks',
+            title: 'Records',
             cell: ({ blocks, ranges, partition }) =>
               `${count(blocks)}${isWhole ? ` in partition ${partition}` : ''}${
                 ranges.length === 0 ? '' : `, at ${heights(ranges)}`
@@ -216,11 +222,9 @@ function Erasures (
           },
           {
             title: 'State',
-            cell: ({ canceled, due, dueAt }) => {
-              if (canceled != null) {
-                return 'canceled'
-              }
-              return due == null ? `can be canceled until ${at(dueAt)}` : 'in effect'
+            cell: erasure => {
+              const state = erasureStateOf(erasure, reports?.get(erasure.partition))
+              return state === 'pending' ? `pending until ${at(erasure.dueAt)}` : state
             }
           },
           { title: 'Requested', cell: ({ requestedAt }) => at(requestedAt) },
@@ -289,7 +293,7 @@ function Recoveries ({ stream: { recoveries } }: { readonly stream: StreamView }
   return (
     <section aria-labelledby='recoveries'>
       <h2 id='recoveries'>
-        Recoveries <span class='quiet'>signed by a recovery key instead of the shards</span>
+        Recoveries <span class='quiet'>signed by a recovery key instead of the nodes</span>
       </h2>
       {recoveries.map(({ id, key, timestamp, cut, resumeAt }) => (
         <p key={id}>
@@ -323,7 +327,7 @@ function SettingsOf (
             { Horizon: `${count(compacted.horizon)}, with ${counted(compacted.records, 'survivor')}` },
           'Segment size': size(segmentBytes),
           'Largest frame': size(frameBytesMax),
-          ...settings.blockBytesMax != null && { 'Largest block': size(settings.blockBytesMax) },
+          ...settings.blockBytesMax != null && { 'Largest record': size(settings.blockBytesMax) },
           Erasable: erasable === true ? 'yes' : 'no'
         }).map(([title, value]) => (
           <div key={title}>
@@ -381,7 +385,7 @@ function Verdict (
       {linked === 0 ? '' : (
         <div class='banner warn' role='alert'>
           <span>
-            <MarkOf mark='linked' bare /> <strong>No majority has confirmed {counted(linked, 'block')} below.</strong>
+            <MarkOf mark='linked' bare /> <strong>No majority has confirmed {counted(linked, 'record')} below.</strong>
             {' '}
             The hash chain is valid, but a single node could have made it up.
           </span>
@@ -391,7 +395,7 @@ function Verdict (
         <div class='banner verified'>
           <span>
             <span aria-hidden='true'>◆</span>{' '}
-            <strong>Blocks with this mark are verified</strong>, each from the id of its partition.
+            <strong>Records with this mark are verified</strong>, each from the id of its partition.
           </span>
           {children}
         </div>
@@ -402,7 +406,7 @@ function Verdict (
             <span aria-hidden='true'>◆</span>{' '}
             <strong>Verified up to height {count(verified.to - 1)}</strong>, from the stream’s id
             {verified.segment === 0 ? '' : ' through its signed seals'}. {verified.nodes} of{' '}
-            {counted(verified.of, 'node')} confirmed the last block at {time(verified.atMs * 1000, false).slice(0, 8)}.
+            {counted(verified.of, 'node')} confirmed the last record at {time(verified.atMs * 1000, false).slice(0, 8)}.
           </span>
           {children}
         </div>
@@ -419,14 +423,14 @@ function CheckAll (
   { check, start }: { readonly check: State['check'], readonly start: () => void }
 ): JSX.Element {
   if (check == null) {
-    return <button type='button' onClick={start}>Verify all blocks</button>
+    return <button type='button' onClick={start}>Verify all records</button>
   }
   const { height, end, isDone } = check
 
   return (
     <span class='check' role='status'>
       {checkWords(check)}
-      {isDone ? '' : <progress max={Math.max(1, end)} value={height} aria-label='Verified blocks' />}
+      {isDone ? '' : <progress max={Math.max(1, end)} value={height} aria-label='Verified records' />}
     </span>
   )
 }
@@ -437,7 +441,7 @@ function checkWords ({ height, end, isDone, reason, isInvalid, partition }: NonN
     return `${isInvalid === true ? '✖ Invalid' : '▲ Could not continue'} after ${where}: ${reason}`
   }
   if (isDone) {
-    return `◆ All blocks ${partition == null ? `below height ${count(end)}` : 'of all partitions'} are valid.`
+    return `◆ All records ${partition == null ? `below height ${count(end)}` : 'of all partitions'} are valid.`
   }
 
   return `Verifying ${where}`

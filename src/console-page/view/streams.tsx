@@ -109,9 +109,9 @@ export function streamColumns (
   }
 
   return {
-    blocksPerSecond: rateColumn('Blocks/s', ({ blocksPerSecond }) => blocksPerSecond, count, rates),
+    blocksPerSecond: rateColumn('Records/s', ({ blocksPerSecond }) => blocksPerSecond, count, rates),
     blocks: {
-      title: 'Blocks',
+      title: 'Records',
       isNumber: true,
       value: entry => sizeOf(entry)?.blocks ?? 0,
       cell: entry => sizeOf(entry) == null ? '' : count(sizeOf(entry)!.blocks)

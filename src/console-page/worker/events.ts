@@ -238,7 +238,7 @@ function erasureEventOf (
   names: ReadonlyMap<string, string>
 ): Pick<EventRow, 'by' | 'text' | 'stream'> {
   const stream = names.get(id) ?? id
-  const what = `erasure ${height} of ${counted(blocks, 'block')} in ${stream}`
+  const what = `erasure ${height} of ${counted(blocks, 'record')} in ${stream}`
   const when = dueAt === requestedAt ? 'immediately' : `in ${duration((dueAt - requestedAt) / 1000)}`
   const text = canceled == null ? `requested ${what} at ${heights(runs)}, due ${when}` : `canceled ${what}`
 
@@ -273,7 +273,7 @@ function wordsOf (change: AnyCatalogChange, name: string): string | undefined {
     return `undeleted ${name}`
   }
   if (change.streamPurged != null) {
-    return `deleted the blocks of ${name}`
+    return `deleted the records of ${name}`
   }
   if (change.streamReturned != null) {
     return `brought back ${decodeGenesis(change.streamReturned.genesis).descriptor.settings.name} from a backup`

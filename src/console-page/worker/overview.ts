@@ -215,7 +215,14 @@ function nodeRowsOf (
         health
       }
     }
-  ).sort((a, b) => `${a.zone} ${a.address}` < `${b.zone} ${b.address}` ? -1 : 1)
+  ).sort(compareNodes)
+}
+
+/** Orders nodes by their zones, and then by their names, with node-2 before node-10. */
+function compareNodes (a: NodeRow, b: NodeRow): number {
+  const textOf = ({ zone, name, address }: NodeRow): string => `${zone} ${name ?? ''} ${address}`
+
+  return textOf(a).localeCompare(textOf(b), 'en', { numeric: true })
 }
 
 /** @param seen - what the catalog has about the node */

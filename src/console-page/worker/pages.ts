@@ -14,6 +14,7 @@ import { readPipelines } from './pipelines.js'
 import { merged } from './series.js'
 import { FactReader } from './stream-facts.js'
 import { WriteRates } from './write-rates.js'
+import type { ErasureReport } from '../../client/admin/erasures.js'
 import type { Series } from '../../protocols/observe/service.js'
 import type { FromWorker } from '../messages.js'
 import type { Place } from '../view/address.js'
@@ -24,6 +25,8 @@ import type { Overview, StreamRow } from './overview.js'
 /** how often the main content of a page is read again, and everything else on it, in ms */
 const MAIN_MS = 3_000
 const ASIDE_MS = 15_000
+/** how often an unfinished erasure is checked. Each check has every node sign a statement */
+const REPORTS_MS = 10_000
 /** how often it looks for streams whose facts it lacks */
 const FACTS_MS = 1_000
 /** most streams for which the page of the cluster reads all sizes */
@@ -112,6 +115,7 @@ export class Pages {
           facts(isShown),
           this.#keyNames(),
           this.#erasuresOf(place.name),
+          this.#erasureReportsOf(place.name),
           [MAIN_MS, async ({ names, streams }, signal) => {
             const shown = new Set<string | undefined>(streams.filter(isShown).map(({ name }) => name))
             const own = [...names.values()].filter(name => shown.has(sourceOfGroupStream(name)))
@@ -204,6 +208,30 @@ export class Pages {
       return {
         type: 'permissions',
         permissions: permissionsOf(entries, streams.map(({ name, whole = name }) => whole))
+      }
+    }]
+  }
+
+  /** Asks the nodes for their statements until every erasure that is due is done. */
+  #erasureReportsOf (name: string): Source {
+    let doneAsOf = -1
+
+    return [REPORTS_MS, async ({ catalogEnd }, signal) => {
+      if (catalogEnd === doneAsOf) {
+        return undefined
+      }
+      try {
+        const stream = await openWhole(this.#connected.client, name, signal)
+        const reports = new Map<number, ErasureReport>()
+        await stream.parts.each(async ({ erasures }, index) => {
+          if ((await erasures.summary(signal)).some(({ due }) => due != null)) {
+            reports.set(stream.parts.base + index, await erasures.report({ signal }))
+          }
+        })
+        doneAsOf = [...reports.values()].every(({ missing }) => missing.length === 0) ? catalogEnd : -1
+        return { type: 'erasure-reports', stream: stream.id, reports }
+      } catch {
+        return undefined // The page then only shows that the erasures are due.
       }
     }]
   }

@@ -193,7 +193,7 @@ async function readValues (
     const send = (values: Omit<TableValues, 'name' | 'find'>): void => {
       postToPage({ type: 'values', values: { name, find, ...values } })
     }
-    if (stream.settings.keyIndex === true && !stream.parts.isFixed) {
+    if (stream.settings.compact != null && !stream.parts.isFixed) {
       await watchValues(stream, find, signal, send).catch((err: unknown) => {
         signal.throwIfAborted()
         send({ keys: undefined, rows: [], failure: (err as Error).message })
@@ -319,8 +319,8 @@ async function checkLineage (target: string, name: string): Promise<void> {
       })
     const unchecked = notCheckable + erased === 0
       ? ''
-      : ` The sources of ${counted(notCheckable + erased, 'block')} no longer exist.`
-    tell('valid', `The lineage of ${counted(blocks, 'block')} is valid.${unchecked}`)
+      : ` The sources of ${counted(notCheckable + erased, 'record')} no longer exist.`
+    tell('valid', `The lineage of ${counted(blocks, 'record')} is valid.${unchecked}`)
   } catch (err) {
     if (!signal.aborted) {
       tell(isInvalidData(err) ? 'invalid' : 'unfinished', (err as Error).message)

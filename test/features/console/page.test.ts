@@ -178,6 +178,10 @@ describe("the console's page", () => {
     expect(now.streams[0]).to.deep.include({ end: 30, blocksPerSecond: 10, copies: { a: 'master', b: 'unreachable' } })
     const recovered = overviewOf([report('a', 'master', 8e9, 5_000)], summaries, now)
     expect(recovered.streams[0]!.blocksPerSecond, 'the gap of a recovery has no blocks').to.equal(undefined)
+    const status = report('a', 'master', 30).status!
+    const nodes = [{ ...members[0]!, name: 'node-10' }, { ...members[1]!, name: 'node-2' }]
+    const both = [{ peerId: 'a', addresses: [], status: { ...status, nodes } }, report('b', 'follower', 30)]
+    expect(overviewOf(both, summaries, undefined).nodes.map(({ name }) => name)).to.deep.equal(['node-2', 'node-10'])
     expect(now.nodes.map(({ peerId, state, error }) => ({ peerId, state, error }))).to.deep.equal([
       { peerId: 'a', state: 'up', error: undefined },
       { peerId: 'b', state: 'unreachable', error: 'refused' }
@@ -307,7 +311,7 @@ describe("the console's page", () => {
       ...problemsIn([node('a'), node('b', { state: 'unreachable' })], [], [])
     ]
     expect(found.map(({ title, runbook }) => [title, runbook])).to.deep.equal([
-      ['Node …a has committed blocks that the other nodes have lost.', 'CatenaryBlocksLost'],
+      ['Node …a has committed records that the other nodes have lost.', 'CatenaryBlocksLost'],
       ['Node …a has received invalid data within the last hour.', 'CatenaryInvalidData'],
       ['Node …a lacks 2 segments.', 'CatenarySegmentsMissing'],
       ['Node …a has found 2 damaged segments in the archive.', 'CatenaryArchiveDamaged'],

@@ -13,6 +13,7 @@ import { StreamWriter } from './partitions/partitioned-writer.js'
 import { readSelected } from './read/selected-read.js'
 import { isHeights, needsPartition, position } from './partitions/position.js'
 import { StreamErasures } from './partitions/stream-erasures.js'
+import { StreamBlock } from './read/block.js'
 import { checkedRange, FETCH_BLOCK_OPTIONS, isSelecting, VERIFY_OPTIONS } from './read/read-options.js'
 import { sumOfResults } from './read/verify.js'
 import { createTimeoutMs } from './routing/router.js'
@@ -31,7 +32,7 @@ import type { RouteOptions } from './partitions/partitioned-writer.js'
 import type { Partitions } from './partitions/partitions.js'
 import type { ExactPosition, Position, Read } from './partitions/position.js'
 import type { StreamErasure } from './partitions/stream-erasures.js'
-import type { StreamBlock, VerifiedBatch } from './read/block.js'
+import type { VerifiedBatch } from './read/block.js'
 import type {
   FetchBatchOptions,
   FetchBlockOptions,
@@ -511,10 +512,10 @@ export class CoreStream<T = unknown, In = InputOf<T>> {
 
   /**
    * Creates a proof that blocks are in this stream and on the disks of a majority of their shards. It can be verified
-   * without a cluster: see `verifyProof`, and `encodeProof` for the file format. Pass a block's token or height, the
-   * result of an `append`, or a range of heights. The proof contains the data of these blocks, and no other data. It is
-   * verified before it is returned. In the compacted part of a stream, a proof can contain only one record. The proof
-   * names the id of the blocks' partition.
+   * without a cluster: see `verifyProof`, and `encodeProof` for the file format. Pass a block that you have read,
+   * its token or height, the result of an `append`, or a range of heights. The proof contains the data of these blocks,
+   * and no other data. It is verified before it is returned. In the compacted part of a stream, a proof can contain
+   * only one record. The proof names the id of the blocks' partition.
    *
    * @throws {BlockNotFoundError} {@link TrimmedError} if the block doesn't exist or no longer exists, or if the block
    * at the given height isn't the one that was appended
@@ -529,9 +530,12 @@ export class CoreStream<T = unknown, In = InputOf<T>> {
     if (typeof blocks === 'number') {
       return await this.prove({ height: blocks })
     }
-    if (typeof blocks !== 'object' || blocks === null || Array.isArray(blocks)) {
+    if (blocks instanceof StreamBlock) {
+      return await this.prove(blocks.token)
+    }
+    if (typeof blocks !== 'object' || blocks === null || !('height' in blocks)) {
       throw new InvalidArgumentError(
-        `prove: expected a token, a height, the result of an append or { height, count }, got ${
+        `prove: expected a token, a height, a block, the result of an append or { height, count }, got ${
           shown(blocks)
         }. Blocks that aren't consecutive need one call each`
       )

@@ -200,6 +200,13 @@ describe('an event store', () => {
     })
   })
 
+  it('leaves out a header whose value is undefined, and keeps one whose value is null', async () => {
+    const shop = await create()
+    const { token } = await shop.append({ key: 'a', headers: { type: null, customer: undefined }, value: '' })
+
+    expect((await shop.fetch(token)).record().headers.map(({ name }) => name)).to.deep.equal(['type'])
+  })
+
   describe('with a list', () => {
     it('returns all tokens, proves them, and answers a repeat with the first one', async () => {
       const shop = await create({ partitions: 3 })
@@ -209,7 +216,10 @@ describe('an event store', () => {
       expect((await shop.fetch(first.tokens[1]!)).text()).to.equal('paid')
       expect(await shop.prove(first)).to.include({ from: 0, to: 2 })
       expect(await shop.partitions[first.partition]!.prove(1)).to.include({ from: 1, to: 2 })
-      expect((await failureOf(shop.prove(first.tokens as never))).message).to.contain('expected a token, a height')
+      expect(await shop.prove(await shop.fetch(first.tokens[1]!))).to.include({ from: 1, to: 2 })
+      for (const wrong of [first.tokens, { token: first.token }]) {
+        expect((await failureOf(shop.prove(wrong as never))).message).to.contain('expected a token, a height')
+      }
       expect(await shop.append(list, { ifAbsent: true, id: 'x' })).to.deep.equal({
         ...first,
         tokens: [first.token],

@@ -18,9 +18,9 @@ export interface RecordData {
   readonly key?: Bytes | undefined
   /**
    * The record's headers, at most 64, which keep their order. In a list of pairs, names may repeat. A header whose
-   * value is null has no value.
+   * value is null has no value. In an object, a header whose value is undefined is left out, as in JSON.
    */
-  readonly headers?: Readonly<Record<string, Bytes | null>> | Iterable<HeaderData> | undefined
+  readonly headers?: Readonly<Record<string, Bytes | null | undefined>> | Iterable<HeaderData> | undefined
   /** null or omitted: a tombstone, which deletes the key's previous value. Setting it to undefined is an error */
   readonly value?: Bytes | null
   /** the record's own time, in milliseconds since 1970, for instance when its event happened @default none */
@@ -152,12 +152,20 @@ function recordBytesOf (data: BlockData): Uint8Array {
 
   return encodeRecord({
     key: part(key, 'key'),
-    headers: headers === undefined
-      ? []
-      : pairsOf(headers).map(([name, value]) => ({ name, value: part(value, `header ${name}`) })),
+    headers: writtenHeadersOf(headers).map(([name, value]) => ({ name, value: part(value, `header ${name}`) })),
     value: part(value, 'value'),
     time
   })
+}
+
+/** Returns the headers that a record gets, as a list. */
+export function writtenHeadersOf (headers: RecordData['headers']): ReturnType<typeof pairsOf> {
+  if (headers === undefined) {
+    return []
+  }
+  const pairs = pairsOf(headers)
+
+  return Symbol.iterator in headers ? pairs : pairs.filter(([, value]) => value !== undefined)
 }
 
 /** Returns a record's headers as a list, in whichever form they were given. */

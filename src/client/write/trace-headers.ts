@@ -1,4 +1,4 @@
-import { isRecordData, pairsOf } from './block-data.js'
+import { isRecordData, writtenHeadersOf } from './block-data.js'
 import type { Tracer } from '../../base/tracer.js'
 import type { BlockData, HeaderData } from './block-data.js'
 
@@ -11,7 +11,7 @@ export function withTraceHeaders (data: BlockData, tracer: Tracer): BlockData {
   if (added == null || !isRecordData(data)) {
     return data
   }
-  const own = data.headers === undefined ? [] : pairsOf(data.headers)
+  const own = writtenHeadersOf(data.headers)
   const headers = own.some(([name]) => FINAL_HEADERS.has(name)) ? own : [...own, ...Object.entries(added)]
 
   return { ...data, headers: headers as HeaderData[] }

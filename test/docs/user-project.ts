@@ -9,6 +9,7 @@ import type { ChildProcessByStdio } from 'node:child_process'
 import type { Readable } from 'node:stream'
 
 const ROOT = join(import.meta.dirname, '../../..')
+const HTTP_ADDRESS = 'localhost:4437'
 
 type Shell = ChildProcessByStdio<null, Readable, null>
 
@@ -16,6 +17,8 @@ type Shell = ChildProcessByStdio<null, Readable, null>
 export class UserProject {
   readonly #folder: string
   #testnet: { readonly shell: Shell, readonly closed: Promise<unknown> } | undefined
+  /** differs from the usual address if another test's testnet has that port */
+  #httpAddress = HTTP_ADDRESS
 
   static async create (): Promise<UserProject> {
     const folder = await mkdtemp(join(tmpdir(), 'catenary-project-'))
@@ -42,7 +45,9 @@ export class UserProject {
    */
   async enter (line: string): Promise<string> {
     if (line === 'npx catenary testnet') {
-      return await this.#startTestnet(line)
+      const output = await this.#startTestnet(line)
+      this.#httpAddress = /http:\/\/([\d.:]+)\/v1/.exec(output)?.[1] ?? HTTP_ADDRESS
+      return output
     }
     // A broken command may wait forever, and must not outlive the tests.
     const shell = this.#spawn(line, 120_000)
@@ -84,10 +89,14 @@ export class UserProject {
     return output
   }
 
-  /** Starts the package's program without npx, which would take longer than most commands. */
+  /**
+   * Starts the package's program without npx, which would take longer than most commands. curl only prints its progress
+   * because it has no terminal here.
+   */
   #spawn (line: string, timeout?: number): Shell {
     const node = `"${process.execPath}" ${WITHOUT_ADDON.join(' ')}`
     const script = line.replace(/^node /, `${node} `)
+      .replace(/^curl /, 'curl --no-progress-meter ').replace(HTTP_ADDRESS, this.#httpAddress)
       .replaceAll('npx catenary ', `${node} node_modules/catenary/dist/src/bin/catenary.js `)
     const shell = spawn('sh', ['-c', `exec 2>&1; ${script}`], {
       cwd: this.#folder,

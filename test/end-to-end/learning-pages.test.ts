@@ -28,6 +28,7 @@ describe('the learning pages', () => {
 
       before(async function () {
         needs(this, 'a Unix shell')
+        needs(this, 'curl')
         project = await UserProject.create()
       })
       after(async () => {

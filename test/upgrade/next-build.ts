@@ -16,7 +16,14 @@ import type * as Exports from './build.js'
 export type Build = typeof Exports
 
 const ROOT = join(import.meta.dirname, '../../..')
-const COPIED = ['src', 'scripts/build', 'test/upgrade/build.ts', 'package.json', 'tsconfig.json']
+const COPIED = [
+  'src',
+  'scripts/build',
+  'test/upgrade/build.ts',
+  'docs/reference/openapi.json',
+  'package.json',
+  'tsconfig.json'
+]
 const LEVEL = LEVEL_MAX + 1
 
 /** Each has a file, a pattern that must occur in it, and the replacement, in which `$&` is the match. */

@@ -5,14 +5,13 @@
  * mixed, a node of each build is drained, and a stream that has left it is trimmed.
  *
  * Without an argument, this build is the older one, and `test/upgrade/next-build.ts` the newer. With a tag or a commit,
- * that is built as the older one, and this build is the newer. If that raises the level to 2, each feature of this
- * level must be refused with the remedy before, and must work afterwards.
+ * that is built as the older one, and this build is the newer.
  *
  *   npm run check -- upgrade [TAG]
  */
 import { deepStrictEqual, ok, strictEqual } from 'node:assert'
 import { execFileSync } from 'node:child_process'
-import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
+import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
@@ -22,26 +21,20 @@ import { CLUSTER_FILE, nodeFolder } from '../../src/node/start/cluster-file.js'
 import { freePorts } from '../../src/node/start/free-ports.js'
 import { OPERATOR_KEY_FILE } from '../../src/transport/keys.js'
 import { eventually, failureOf } from '../../test/cluster/eventually.js'
-import { logIn, PASSWORD } from '../../test/features/kafka/acl-client.js'
 import * as own from '../../test/upgrade/build.js'
 import { drainAndTrim } from '../../test/upgrade/drain-and-trim.js'
-import { createJobs, LEVEL_2 } from '../../test/upgrade/level-2.js'
 import { buildNext } from '../../test/upgrade/next-build.js'
 import { snapshotHashes } from '../../test/upgrade/snapshots.js'
 import '../../test/warnings.js'
 import type { Client } from '../../src/api/surface.js'
 import type { NodeProcess } from '../../src/cli/testnet/node-process.js'
-import type { Operator } from '../../test/upgrade/level-2.js'
 import type { Build } from '../../test/upgrade/next-build.js'
 
 const NODES = [0, 1, 2]
-/** the node that asks for a second cell */
-const WITH_CELLS = 2
 /** the node that is drained while the other two have another build */
 const DRAINED = 2
 /** the level of the first build whose nodes know the heads of all streams */
 const HEADS_LEVEL = 3
-const REMEDY = 'run catenary cluster upgrade'
 const PAUSE_MS = 40
 /** so that segments are sealed during each step */
 const PADDING = ' '.repeat(1_000)
@@ -155,21 +148,13 @@ async function check (older: Build, newer: Build): Promise<void> {
     await progressed(`drained the only ${name} node, which refused a trimmed record, and read without it`)
   }
 
-  const addsLevel2 = older.BUILD.levelMax === 1
-  if (addsLevel2) {
-    await createJobs(olderClient)
-    await olderClient.users.set('admin', { password: PASSWORD })
-    await olderClient.access.grant({ subject: 'User:admin', rights: ['operate'], streams: '*' })
-    await olderClient.access.grant({ subject: '@nodes', rights: ['admin'], streams: '*' })
-  }
   await progressed('started three nodes')
   const backedUp = loads.map(({ count }) => count)
   await older.backup(olderClient, join(folder, 'backup'))
   for (const [verb, build] of [['upgraded', newer], ['rolled back', older], ['upgraded', newer]] as const) {
     for (const index of NODES) {
       await canStop(index)
-      const hasCells = addsLevel2 && build === newer && index === WITH_CELLS
-      await start(index, build, dir, hasCells ? ['--cells', '2'] : [])
+      await start(index, build)
       await progressed(`${verb} node-${index + 1}`)
       if (index === 1) {
         const hashes = new Set(await snapshotHashes(client))
@@ -178,10 +163,6 @@ async function check (older: Build, newer: Build): Promise<void> {
         await drainOnce(build === newer ? older : newer)
       }
     }
-    // The rollback after the first refusals shows that they have left nothing behind.
-    if (addsLevel2 && build === newer) {
-      await checkRefusals(await operatorOf(client))
-    }
   }
   await eventually(
     'all nodes have reported the newer build',
@@ -189,10 +170,6 @@ async function check (older: Build, newer: Build): Promise<void> {
   )
   const { before, level } = await client.cluster.upgrade()
   await progressed(before === level ? `the level stays ${level}` : `raised the level from ${before} to ${level}`)
-  if (addsLevel2) {
-    await checkFeatures(await operatorOf(client))
-    await progressed('each feature of level 2 works')
-  }
 
   await Promise.all(loads.map(async load => await load.stop()))
   for (const { stream, count } of loads) {
@@ -218,34 +195,6 @@ async function check (older: Build, newer: Build): Promise<void> {
   report("the newer build has restored the older build's backup")
 }
 
-async function operatorOf (client: Client): Promise<Operator> {
-  const brokers = await Promise.all(kafkaPorts.map(async port => await logIn(port, 'admin')))
-  open.push(...brokers.map(broker => async () => broker.close()))
-
-  return { client, brokers }
-}
-
-async function checkRefusals (operator: Operator): Promise<void> {
-  for (const [feature, use] of Object.entries(LEVEL_2)) {
-    const { message } = await failureOf(use(operator))
-    ok(message.includes(REMEDY), `${feature} was refused without the remedy: ${message}`)
-  }
-  const log = await readFile(join(dir, `node-${WITH_CELLS + 1}.log`), 'utf8')
-  ok(log.includes(REMEDY), `A second cell was refused without the remedy: ${log}`)
-  strictEqual((await operator.client.cluster.cells()).length, NODES.length, 'the number of cells')
-  report(`refused with the remedy: ${Object.keys(LEVEL_2).join(', ')}, a second cell`)
-}
-
-async function checkFeatures (operator: Operator): Promise<void> {
-  for (const use of Object.values(LEVEL_2)) {
-    await use(operator)
-  }
-  await eventually('the second cell runs', async () => {
-    const cells = await operator.client.cluster.cells()
-    return cells.filter(({ connected }) => connected).length === NODES.length + 1
-  })
-}
-
 /** Builds an earlier commit with its own dependencies. */
 async function buildTag (tag: string): Promise<Build> {
   const cwd = join(folder, 'build')
@@ -257,12 +206,12 @@ async function buildTag (tag: string): Promise<Build> {
 }
 
 /** Starts a node with a build, after stopping it. */
-async function start (index: number, build: Build, of = dir, settings: readonly string[] = []): Promise<void> {
+async function start (index: number, build: Build, of = dir): Promise<void> {
   await processes.get(index)?.stop()
   const node = new build.NodeProcess(`node-${index + 1}`, {
     clusterFile: join(of, CLUSTER_FILE),
     data: nodeFolder(of, index),
-    settings: ['--kafka', `${kafkaPorts[index]}`, '--kafka-secret', secretFile, ...settings],
+    settings: ['--kafka', `${kafkaPorts[index]}`, '--kafka-secret', secretFile],
     logFile: join(of, `node-${index + 1}.log`)
   })
   processes.set(index, node)

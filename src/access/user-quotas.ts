@@ -2,8 +2,6 @@
 import { ANONYMOUS, ANONYMOUS_NAME, isUserId, USER_NAME_BYTES_MAX, USER_PREFIX, userId, USERS } from './users.js'
 import type { UserQuota } from '../chain/pb/catalog.pb.js'
 
-/** the level from which a quota can name a client id */
-export const CLIENT_QUOTAS_LEVEL = 2
 /** the client id of a quota that is the default for all client ids */
 export const DEFAULT_CLIENT_ID = ''
 /** the maximum size of the client id that a quota names, in bytes */

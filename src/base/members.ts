@@ -9,8 +9,6 @@ import { InvalidArgumentError } from './errors.js'
 
 /** maximum number of a node's cells, including the first one */
 export const CELLS_MAX = 16
-/** the cluster level from which a node can have several cells */
-export const CELLS_LEVEL = 2
 
 /** A member's place in its node. */
 export interface CellPlace {

@@ -3,8 +3,6 @@
 export const ID_HEADER = 'catenary-id'
 /** the maximum size of the header's value, in bytes */
 export const ID_BYTES_MAX = 1024
-/** the cluster's level from which masters check ids. Below it, the header has no meaning */
-export const IDS_LEVEL = 2
 /** The shortest window outlasts the retries of a writer, and those of a Kafka producer with its default settings. */
 export const ID_WINDOW_MS_MIN = 120_000
 export const ID_WINDOW_MS_MAX = 31 * 24 * 3_600_000

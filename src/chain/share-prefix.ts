@@ -3,12 +3,10 @@
  * relays the blocks to its Kafka clients.
  */
 export const SHARE_PREFIX = 'share.'
-/** the cluster's level from which the prefix has this meaning */
-export const SHARE_LEVEL = 2
 /** the config of a share group that names the topic for its dead letters */
 export const DEAD_LETTER_TOPIC = 'errors.deadletterqueue.topic.name'
 
 /** Returns the id of the share group whose state a group keeps; undefined for an ordinary group. */
-export function shareGroupOf (group: string, level: number): string | undefined {
-  return group.startsWith(SHARE_PREFIX) && level >= SHARE_LEVEL ? group.slice(SHARE_PREFIX.length) : undefined
+export function shareGroupOf (group: string): string | undefined {
+  return group.startsWith(SHARE_PREFIX) ? group.slice(SHARE_PREFIX.length) : undefined
 }

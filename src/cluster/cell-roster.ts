@@ -77,7 +77,6 @@ export class CellRoster extends KeyedJob<string> {
    * Admits a cell, or reports the new data directory of a known one. Repeating the call is harmless.
    *
    * @returns the cluster file with which the cell starts
-   * @throws {UpgradeNeededError} if the cluster's level is too low for cells
    */
   async admit ({ signer, cell, incarnation, addresses }: NewCell): Promise<ClusterFile> {
     const { self, clusterFile, catalogStream, members } = this.#options

@@ -22,6 +22,7 @@ import { announcedAddresses, listenAddresses } from './start/cluster-file.js'
 import { exists } from '../base/files/fresh-file.js'
 import { OPERATOR_KEY_FILE, signerOf } from '../transport/keys.js'
 import { verifySignature } from '../transport/signatures.js'
+import { checkClusterLevel } from './start/check-cluster-level.js'
 import { searchForPeers } from './start/first-peers.js'
 import { createHost } from './start/host.js'
 import { nativeParts } from './start/native-parts.js'
@@ -131,6 +132,8 @@ export async function startNode<C> (
   const served = role == null ? health : role.healthOfNode?.(health)
   try {
     await checkRole(data, self, role)
+    const verify = trusting(withSignatureCache(verifySignature), cluster.trustKeys)
+    await checkClusterLevel({ cluster, storage, privateKey, self, verify, firstPeers, log })
     await noteLockHolder(log, data, { ...lockHolder, addresses: [] })
     const listenOn = listen ?? listenAddresses(self)
     const announcedAt = announce.length > 0 ? announce.map(text => dialable(text)!) : announcedAddresses(self, listenOn)
@@ -156,7 +159,7 @@ export async function startNode<C> (
         members,
         storage,
         signer: signerOf(privateKey),
-        verify: trusting(withSignatureCache(verifySignature), cluster.trustKeys),
+        verify,
         clock: systemClock,
         network: new Libp2pNetwork(host.libp2p),
         host: {

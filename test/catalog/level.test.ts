@@ -64,8 +64,6 @@ describe("the cluster's level", () => {
     const reasons: string[] = []
     events.on('node:unsupported', ({ message }) => reasons.push(message))
     const catalog = await idleCatalog(new ManualClock(), events)
-    // No genesis can have a level below 1.
-    Object.defineProperty(catalog, 'level', { value: LEVEL_MIN - 1 })
     events.emit('catalog:read', undefined)
     await catalog.stop()
 

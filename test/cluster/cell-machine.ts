@@ -1,13 +1,11 @@
 /** Nodes with cells, as processes. Each has a loopback address of its own for its ranges of ports. Linux only. */
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { LEVEL_MAX } from '../../src/base/level.js'
 import { NodeProcess } from '../../src/cli/testnet/node-process.js'
-import { CLUSTER_FILE, clusterOf, initNodes, nodeFolder, readClusterFile } from '../../src/node/start/cluster-file.js'
+import { CLUSTER_FILE, initCluster, nodeFolder, readClusterFile } from '../../src/node/start/cluster-file.js'
 import { endpointOf, freePorts } from '../../src/node/start/free-ports.js'
 import { readLockHolder } from '../../src/node/start/lock-holder.js'
 import { cellFolder, cellsIn } from '../../src/storage/cell-folders.js'
-import { makeKey, OPERATOR_KEY_FILE, peerIdOf } from '../../src/transport/keys.js'
 import { eventually } from './eventually.js'
 
 /** the ports of each machine's first cell */
@@ -52,16 +50,13 @@ export class CellMachine {
   static async create (
     dir: string,
     nodes: number,
-    { command = [], level = LEVEL_MAX }: { readonly command?: readonly string[], readonly level?: number } = {}
+    { command = [] }: { readonly command?: readonly string[] } = {}
   ): Promise<CellMachine[]> {
     // No concurrent search returns the same number, so the addresses are unique on this computer.
     const [unique] = await freePorts(1) as [number]
     const hosts = Array.from({ length: nodes }, (_, index) => `127.${unique >> 8}.${unique & 255}.${index + 1}`)
     const listen = (index: number): string[] => [`/ip4/${hosts[index]}/tcp/${MACHINE_PORTS.listen}`]
-    await initNodes(dir, { nodes, listen, hasOperatorKey: true }, async members => {
-      const operator = peerIdOf(await makeKey(join(dir, OPERATOR_KEY_FILE)))
-      return clusterOf(members, Date.now() * 1000, { operators: [operator], open: true, level })
-    })
+    await initCluster(dir, { nodes, listen, open: true })
 
     return hosts.map((host, index) => new CellMachine(dir, index, host, command))
   }

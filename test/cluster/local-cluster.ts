@@ -2,12 +2,13 @@
 import { copyFile, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { LEVEL_MAX } from '../../src/base/level.js'
 import { formatCluster } from '../../src/cluster/members.js'
 import { freePorts } from '../../src/node/start/free-ports.js'
-import { CLUSTER_FILE, initCluster, readClusterFile } from '../../src/node/start/cluster-file.js'
+import { CLUSTER_FILE, clusterOf, initNodes, readClusterFile } from '../../src/node/start/cluster-file.js'
 import { createNode } from '../../src/api/node/create-node.js'
 import { restoreCluster } from '../../src/features/backup/node/restore-cluster.js'
-import { loadKey, OPERATOR_KEY_FILE, signerOf } from '../../src/transport/keys.js'
+import { loadKey, makeKey, OPERATOR_KEY_FILE, peerIdOf, signerOf } from '../../src/transport/keys.js'
 import { keepLogLine } from '../node-logs.js'
 import { patienceMs } from '../patience.js'
 import { Cluster } from './cluster.js'
@@ -68,9 +69,16 @@ export class LocalCluster extends Cluster<Node> {
     this.#options = options
   }
 
-  static async start (count: number, options: LocalOptions = {}): Promise<LocalCluster> {
+  /** @param options - `level`: the cluster's first level @default the highest */
+  static async start (
+    count: number,
+    { level = LEVEL_MAX, ...options }: LocalOptions & { readonly level?: number } = {}
+  ): Promise<LocalCluster> {
     const dir = await mkdtemp(join(tmpdir(), 'catenary-cluster-'))
-    await initCluster(dir, { nodes: count, zone: options.zone, open: options.closed !== true })
+    await initNodes(dir, { nodes: count, zone: options.zone, hasOperatorKey: true }, async nodes => {
+      const operator = peerIdOf(await makeKey(join(dir, OPERATOR_KEY_FILE)))
+      return clusterOf(nodes, Date.now() * 1000, { operators: [operator], open: options.closed !== true, level })
+    })
 
     return await LocalCluster.#run(dir, options)
   }

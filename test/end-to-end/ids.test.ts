@@ -503,12 +503,12 @@ describe('ids in a sequence of operations', () => {
     }
   })
 
-  it('need level 2, and are unknown again if a restore has lost their records', async () => {
+  it('are unknown again if a restore has lost their records', async () => {
     const backedUp: Operation[] = [delivery, { op: 'upgrade' }, delivery, { op: 'erase', share: 1 }, { op: 'backup' }]
     const later: Operation[] = [delivery, { op: 'restore', archive: false }, delivery, { op: 'lock' }]
     await runSequence({
       nodes: 1,
-      level: 1,
+      level: 2,
       partitions: [1],
       operations: [...backedUp, ...later, { op: 'erase', share: 1 }]
     })

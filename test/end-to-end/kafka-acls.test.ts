@@ -30,6 +30,7 @@ import { salted } from '../features/kafka/credentials.js'
 import { batchOf } from '../features/kafka/raw-client.js'
 import { connectKafka } from '../features/kafka/virtual-brokers.js'
 import { gatewayWithSockets } from '../simulation/node/sim-socket.js'
+import { allowingLevel1, raiseToLevel2 } from '../upgrade/level-1.js'
 import type { Client, Stream } from '../../src/api/surface.js'
 import type { ClusterWithUsers, PlainAcl } from '../features/kafka/acl-client.js'
 import type { RawClient } from '../features/kafka/raw-client.js'
@@ -367,28 +368,24 @@ describe('an admin who has used up its share of commands', () => {
   })
 })
 
-describe('a cluster at level 1', () => {
-  it('refuses a DENY with the ALLOWs of its request, and accepts both after its level is raised', async () => {
-    const cluster = await VirtualCluster.start(1, { closed: true, level: 1, kafka: gatewayWithSockets })
+describe('a cluster that was raised from level 1', () => {
+  it('keeps the ACLs from before and after the raise across a restart', async () => {
+    const allow: PlainAcl = { user: 'billing', operation: 'READ' }
+    const cluster = await allowingLevel1(async () =>
+      await VirtualCluster.start(1, { closed: true, level: 1, kafka: gatewayWithSockets })
+    )
     try {
       const operator = await cluster.operator()
-      for (const subject of [ANONYMOUS, '@nodes']) {
-        await operator.access.grant({ subject, rights: ['admin'], streams: '*' })
-      }
-      const client = await connectKafka(cluster)
-      const allow: PlainAcl = { user: 'billing', operation: 'READ' }
-      const create = async (...acls: PlainAcl[]): Promise<unknown> =>
-        (await client.ask('CreateAcls', 1, { creations: acls.map(creationOf) })).results!.map(({ errorCode }) =>
-          errorCode
-        )
-
-      expect(await create(allow, { ...allow, isDenial: true })).to.deep.equal([42, 42])
-      expect(await create(allow, { ...allow, host: '::1' })).to.deep.equal([0, 42])
-      await eventually(
-        'the level is raised',
-        async () => await operator.cluster.upgrade().then(() => true, () => false)
-      )
-      expect(await create({ ...allow, host: '::1' }, { ...allow, isDenial: true })).to.deep.equal([0, 0])
+      const client = await allowingLevel1(async () => {
+        for (const subject of [ANONYMOUS, '@nodes']) {
+          await operator.access.grant({ subject, rights: ['admin'], streams: '*' })
+        }
+        const client = await connectKafka(cluster)
+        await createAcls(client, [allow])
+        await raiseToLevel2(operator)
+        return client
+      })
+      await createAcls(client, [{ ...allow, host: '::1' }, { ...allow, isDenial: true }])
       await cluster.stopNode(0)
       await cluster.startNode(0)
       const entries = await operator.access.list({ peer: 'User:billing' })

@@ -43,8 +43,8 @@ describe('a quota for a client id', () => {
     const { responses } = await (await connectAs(clientId)).ask('Fetch', 4, { maxWaitMs: 0, maxBytes: 1, topics })
     return recordsOf(responses![0]!.partitions![0]!.records).records.length
   }
-  async function start (level?: number): Promise<void> {
-    cluster = await VirtualCluster.start(1, { closed: true, level, kafka: gatewayWithSockets })
+  async function start (): Promise<void> {
+    cluster = await VirtualCluster.start(1, { closed: true, kafka: gatewayWithSockets })
     operator = await cluster.operator()
     for (const subject of [ANONYMOUS, '@nodes']) {
       await operator.access.grant({ subject, rights: ['admin'], streams: '*' })
@@ -126,11 +126,8 @@ describe('a quota for a client id', () => {
     expect((await catalog.tail({ fresh: true })).height).to.equal(height)
   })
 
-  it('needs level 2, and survives a restart', async () => {
-    await start(1)
-    expect(await alter(limit({ 'client-id': 'slow' }), limit({ user: 'billing' })))
-      .to.deep.equal([KAFKA.invalidRequest, 0])
-    await eventually('the level is raised', async () => await operator.cluster.upgrade().then(() => true, () => false))
+  it('survives a restart', async () => {
+    await start()
     expect(await alter(limit({ 'client-id': 'slow' }))).to.deep.equal([0])
     await cluster.stopNode(0)
     await cluster.startNode(0)

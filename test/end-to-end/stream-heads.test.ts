@@ -104,7 +104,7 @@ describe('the head of a stream, in a cluster that loses all gossip', () => {
     return await Promise.all(starts.map(async one => await readAt(index, one as never)))
   }
 
-  for (const level of [1, undefined]) {
+  for (const level of [2, undefined]) {
     it(`keeps a former shard from serving a trimmed record for even a moment, at level ${level ?? 'max'}`, async () => {
       await start([0, 1, 2], { level })
       await moveFrom(2)

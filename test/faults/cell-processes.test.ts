@@ -66,7 +66,7 @@ describe('a node whose cells are processes', () => {
     dir = await mkdtemp(join(tmpdir(), 'catenary-cells-'))
     cleanUps.push(async () => await rm(dir, { recursive: true, maxRetries: 5 }))
     keyFile = join(dir, OPERATOR_KEY_FILE)
-    machines = await CellMachine.create(dir, 3, { command: UNOPTIMIZED, level: 1 })
+    machines = await CellMachine.create(dir, 3, { command: UNOPTIMIZED })
     machine = machines[2]!
     for (const one of machines) {
       cleanUps.push(watchLogFile(one.name, one.logFile), async () => await one.process.kill('SIGKILL'))
@@ -86,19 +86,11 @@ describe('a node whose cells are processes', () => {
     }
   })
 
-  it('runs one cell until the level is raised, and then all of them, with one log', async () => {
-    const warnings = async (): Promise<LogLine[]> =>
-      (await logged()).filter(({ message }) => message.includes('need level 2'))
-    await untilReady()
-    await eventually('the node warns', async () => (await warnings()).length > 0)
-    expect(await cellsIn(machine.data)).to.deep.equal([])
-
-    await eventually('the level is raised', async () => await client.cluster.upgrade().catch(() => undefined))
+  it('runs all of them, with one log', async () => {
     for (const one of machines) {
       await eventually(`${one.name} has a second cell`, async () => (await cellsIn(one.data)).length === 1)
     }
     await untilReady()
-    expect(await warnings()).to.have.length(1)
     expect((await logged()).filter(({ message }) => message.startsWith('started')).map(({ cell }) => cell)).to.deep
       .equal([0, 1])
 

@@ -135,13 +135,4 @@ describe('a share group whose nodes fail', () => {
     await kafka.ask('ShareGroupHeartbeat', 1, join)
     expect(errorsIn(await deleting)).to.deep.equal([KAFKA.nonEmptyGroup])
   })
-
-  it('only exists once all nodes are upgraded to level 2', async () => {
-    site = await ShareFixture.start(1, { level: 1 })
-    await site.operator.createStream('jobs', { content: 'records' })
-    expect((await (await site.consumer('jobs')).fetch()).errorCode).to.equal(KAFKA.unsupportedVersion)
-    await site.operator.cluster.upgrade()
-
-    expect((await (await site.consumer('jobs')).fetch()).errorCode).to.equal(KAFKA.none)
-  })
 })

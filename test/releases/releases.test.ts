@@ -1,16 +1,22 @@
 /** This build must understand the files that each release has written, and keep its interfaces. */
 import { readdirSync, readFileSync } from 'node:fs'
-import { copyFile, cp, rm } from 'node:fs/promises'
+import { copyFile, cp, readdir, readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'chai'
+import { createNode } from '../../src/api/node/create-node.js'
 import { systemClock } from '../../src/base/clock.js'
 import { backup, verifyBackup } from '../../src/features/backup/index.js'
+import { CLUSTER_FILE, nodeFolder, readClusterFile } from '../../src/node/start/cluster-file.js'
+import { STATE_FOLDER } from '../../src/storage/file-storage.js'
+import { RESERVED_FOLDER } from '../../src/storage/room/reservations.js'
 import { OPERATOR_KEY_FILE } from '../../src/transport/keys.js'
+import { failureOf } from '../cluster/eventually.js'
 import { collect } from '../cluster/keyed-records.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
 import { restoreFully } from '../cluster/stream-shapes.js'
 import { needs } from '../needs.js'
 import { patienceMs } from '../patience.js'
+import { allowingLevel1, raiseToLevel2 } from '../upgrade/level-1.js'
 import { CELLS_FOLDER, describeCells } from './cells.js'
 import { describeBackup, describeProofs, describeStore, OF_CLUSTER, textOf } from './contents.js'
 import { INTERFACES } from './interfaces.js'
@@ -20,6 +26,8 @@ import type { Contents } from './contents.js'
 import type { Interfaces } from './interfaces.js'
 import type { Running } from './release.js'
 
+/** This build only runs the nodes of this release after Catenary 0.3.0 has raised their level. */
+const AT_LEVEL_1 = '0.2.0'
 /** A restore adds a recovery to each stream, and transactional producers start again. */
 const NOT_RESTORED = ['recoveries', 'Kafka transactions', 'published logs']
 
@@ -37,6 +45,18 @@ function asKnownTo (expected: unknown, actual: unknown): unknown {
 
 function expectSame (actual: unknown, expected: unknown): void {
   expect(asKnownTo(expected, JSON.parse(JSON.stringify(actual)))).to.deep.equal(expected)
+}
+
+/**
+ * Returns the files of a data directory by their paths, without those that change whenever it is opened: LevelDB's
+ * files, and the reservations of space, which expire.
+ */
+async function lastingFilesOf (data: string): Promise<Map<string, Buffer>> {
+  const entries = await readdir(data, { recursive: true, withFileTypes: true })
+  const paths = entries.filter(entry => entry.isFile()).map(({ parentPath, name }) => join(parentPath, name))
+  const lasting = paths.filter(path => ![STATE_FOLDER, RESERVED_FOLDER].some(name => path.startsWith(join(data, name))))
+
+  return new Map(await Promise.all(lasting.map(async path => [path, await readFile(path)] as const)))
 }
 
 const valuesOf = (blocks: readonly StreamBlock[]): string[] => blocks.map(block => textOf(block.record().value))
@@ -97,10 +117,34 @@ for (const version of readdirSync(RELEASES).filter(name => /^\d/.test(name))) {
       })
     }
 
+    if (version === AT_LEVEL_1) {
+      it('has data directories that a node refuses before the raise, and leaves unchanged', async () => {
+        const cluster = await readClusterFile(join(home, 'cluster', CLUSTER_FILE))
+        const data = nodeFolder(join(home, 'cluster'), 0)
+        const files = await lastingFilesOf(data)
+        const { name, message } = await failureOf(createNode({ cluster, data }))
+
+        expect(name).to.equal('UpgradeNeededError')
+        expect(message).to.contain('install Catenary 0.3.0 on all nodes, run catenary cluster upgrade')
+        expect(await lastingFilesOf(data)).to.deep.equal(files)
+      })
+    }
+
     describe('and nodes that start from its data directories', () => {
-      before(async () => {
+      async function startNodes (): Promise<void> {
         running = await openNodes(home)
         client = await running.cluster.operator()
+      }
+
+      before(async () => {
+        if (version === AT_LEVEL_1) {
+          await allowingLevel1(async () => {
+            await startNodes()
+            await raiseToLevel2(client)
+          })
+        } else {
+          await startNodes()
+        }
       })
       after(stopNodes)
 

@@ -30,9 +30,9 @@ export const KEPT: Readonly<Record<string, Sequence>> = {
   'list a move to more replicas at a node that has not heard of the new segment yet': {
     seed: 645726,
     nodes: 3,
-    cells: 2,
+    cells: 1,
     copies: 1,
-    level: 1,
+    level: 2,
     partitions: [2, 1],
     operations: [
       { op: 'compact', stream: 1, busy: true },
@@ -101,9 +101,9 @@ export const KEPT: Readonly<Record<string, Sequence>> = {
   "assign a partition to its own node while its compaction's survivors are on another one": {
     seed: 457284,
     nodes: 3,
-    cells: 2,
+    cells: 1,
     copies: 1,
-    level: 1,
+    level: 2,
     partitions: [2, 1],
     operations: [
       { op: 'pipeline' },
@@ -116,7 +116,7 @@ export const KEPT: Readonly<Record<string, Sequence>> = {
     nodes: 3,
     cells: 1,
     copies: 1,
-    level: 1,
+    level: 2,
     partitions: [2, 2],
     operations: [
       { op: 'sign', stream: 1, key: 3, count: 1, slow: true },
@@ -131,9 +131,9 @@ export const KEPT: Readonly<Record<string, Sequence>> = {
   'send a waiting producer to the next leader when the only copy moves': {
     seed: 668321,
     nodes: 3,
-    cells: 2,
+    cells: 1,
     copies: 1,
-    level: 1,
+    level: 2,
     partitions: [2, 2],
     operations: [
       { op: 'reassign', stream: 0, partition: 1, nodes: [2], then: 'go on' },
@@ -145,7 +145,7 @@ export const KEPT: Readonly<Record<string, Sequence>> = {
     nodes: 6,
     cells: 1,
     copies: 3,
-    level: 1,
+    level: 2,
     partitions: [1, 2],
     operations: [
       { op: 'pipeline', stream: 0, slow: true },

@@ -105,7 +105,7 @@ export interface Sequence {
   readonly seed?: number
   /** one node is three times as fast as three, and enough for most faults between features */
   readonly nodes: number
-  /** the first number of each node's cells, if the level allows cells @default 1 */
+  /** the first number of each node's cells @default 1 */
   readonly cells?: number
   /** the first replication of the streams @default three, or the number of nodes */
   readonly copies?: number
@@ -201,7 +201,7 @@ function sequencesOf (nodes: fc.Arbitrary<number>, table: readonly Weighted[], m
       nodes,
       cells: fc.constantFrom(1, 2),
       copies: fc.constantFrom(3, 3, 1),
-      level: fc.constantFrom(3, 3, 2, 1),
+      level: fc.constantFrom(3, 3, 2, 2),
       partitions: fc.array(fc.integer({ min: 1, max: 2 }), { minLength: 2, maxLength: 2 }),
       operations: fc.array(operation, { minLength: 1, maxLength: most, size: 'max' })
     },

@@ -1,6 +1,5 @@
 /** Lets a share group of Kafka clients work through a stream, and compares its deliveries with the model. */
 import { expect } from 'chai'
-import { SHARE_LEVEL } from '../../src/chain/share-prefix.js'
 import { KAFKA } from '../../src/features/kafka/wire/errors.js'
 import { eventually } from '../cluster/eventually.js'
 import { errorsIn } from '../features/kafka/acl-client.js'
@@ -22,16 +21,12 @@ const RETRIED = [KAFKA.notLeader, KAFKA.kafkaStorageError]
 export async function workAsShareGroup (
   site: Site,
   model: StreamModel,
-  level: number,
   isPartial = false
 ): Promise<void> {
   await site.operator.access.grant({ subject: site.tenant.peerId, rights: ['join'], streams: GROUP })
   const request = groupConfigsRequest(GROUP, { 'share.auto.offset.reset': 'earliest' })
   const errors = errorsIn(await site.kafka.askAny('IncrementalAlterConfigs', 1, request))
-  expect(errors).to.deep.equal(level < SHARE_LEVEL ? [KAFKA.unsupportedVersion] : [])
-  if (level < SHARE_LEVEL) {
-    return
-  }
+  expect(errors).to.deep.equal([])
   expect(await site.kafka.createShareGroup(GROUP, model.name)).to.equal(KAFKA.none)
   model.accepted ??= { certain: new Set(), possible: new Set() }
   const { certain, possible } = model.accepted

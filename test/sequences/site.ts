@@ -6,7 +6,6 @@ import { gatewayWithSockets } from '../simulation/node/sim-socket.js'
 import { HttpClient } from '../features/http-api/http-client.js'
 import { KafkaClient } from './kafka-client.js'
 import { ZONES } from './operations.js'
-import { CELLS_LEVEL } from '../../src/base/members.js'
 import { onlyGiven } from '../../src/base/undefined-options.js'
 import type { Ed25519PrivateKey } from '@libp2p/interface'
 import type { Client, QuotaOptions } from '../../src/api/surface.js'
@@ -72,7 +71,7 @@ export class Site {
 
   /** Starts the nodes. Call `prepare` next, and `stop` in any case. */
   static async start ({ nodes, seed, level, cells = 1 }: Omit<Sequence, 'operations'>): Promise<Site> {
-    const withCells = cells > 1 && level !== 1 ? { cells: () => cells } : {}
+    const withCells = cells > 1 ? { cells: () => cells } : {}
 
     return new Site(await VirtualCluster.start(nodes, { ...OPTIONS, ...withCells, seed: seed ?? 1, level }))
   }
@@ -102,10 +101,10 @@ export class Site {
     await this.cluster.stop()
   }
 
-  /** Loses all nodes, and starts new ones with the catalog of the backup, which has this level. */
-  async replaceCluster (level: number): Promise<void> {
+  /** Loses all nodes, and starts new ones with the catalog of the backup. */
+  async replaceCluster (): Promise<void> {
     const { length } = this.cluster.cellsOf(0)
-    const withCells = length > 1 && level >= CELLS_LEVEL ? { cells: () => length } : {}
+    const withCells = length > 1 ? { cells: () => length } : {}
     this.cluster = await this.cluster.replace(this.#backup, { ...OPTIONS, ...withCells })
     await this.#connect()
   }

@@ -3,7 +3,6 @@ import { expect } from 'chai'
 import { systemClock } from '../../src/base/clock.js'
 import { StreamLockedError, TrimmedError } from '../../src/base/errors.js'
 import { LEVEL_MAX } from '../../src/base/level.js'
-import { IDS_LEVEL } from '../../src/chain/index.js'
 import { parseHeights } from '../../src/client/partitions/position.js'
 import { backup, restore } from '../../src/features/backup/index.js'
 import { checkAuthors } from './authors.js'
@@ -17,7 +16,6 @@ import { readAll, READINGS, readOffline } from './readings.js'
 import { REFUSALS } from './refusals.js'
 import { RunningStandby } from '../cluster/running-standby.js'
 import { ARCHIVE, BACKUP, REPAIR_DELAY_MS, Site } from './site.js'
-import { CELLS_LEVEL } from '../../src/base/members.js'
 import { BALANCE_EVERY_MS } from '../../src/actors/maintenance/master-balancer.js'
 import { workAsShareGroup } from './share-group.js'
 import { COMPACT_LAG_MS_MIN } from '../../src/chain/settings.js'
@@ -191,7 +189,7 @@ export class World {
         await this.#drainGroup(model)
       }
       if (model.accepted != null) {
-        await workAsShareGroup(this.#site, model, this.#level)
+        await workAsShareGroup(this.#site, model)
       }
       if (model.results.pipeline != null) {
         await this.#runPipeline(model)
@@ -251,7 +249,7 @@ export class World {
       case 'group':
         return await this.#drainGroup(model)
       case 'shareGroup':
-        return await workAsShareGroup(this.#site, model, this.#level, operation.isPartial)
+        return await workAsShareGroup(this.#site, model, operation.isPartial)
       case 'pipeline':
         return await this.#runPipeline(model)
       case 'grow':
@@ -311,10 +309,6 @@ export class World {
 
   async #changeCells (counts: readonly number[]): Promise<void> {
     const { cluster } = this.#site
-    if (this.#level < CELLS_LEVEL) {
-      expect(await failureOf(cluster.setCells(0, 2))).to.have.property('name', 'UpgradeNeededError')
-      return
-    }
     for (const count of counts) {
       await Promise.all(cluster.file.nodes.map(async (_, index) => await cluster.setCells(index, count)))
       await cluster.sleep(1.5 * BALANCE_EVERY_MS)
@@ -333,11 +327,6 @@ export class World {
   async #deliver (model: StreamModel, wanted: Records): Promise<void> {
     const { tenant, writer } = this.#site
     const streams = await Promise.all([tenant, writer].map(async client => await client.openStream(model.name)))
-    if (this.#level < IDS_LEVEL) {
-      const refusal = await failureOf(streams[0]!.append({ key: 'key-0', value: 'early' }, { id: 'early' }))
-      expect(refusal.name).to.be.oneOf(['UpgradeNeededError', ...model.shape.isLocked ? ['StreamLockedError'] : []])
-      return
-    }
     const records = this.#records(wanted)
     for (const record of records) {
       const lost = model.records.find(({ id, gone, key }) => id != null && gone === 'lost' && key === record.key)
@@ -374,7 +363,7 @@ export class World {
       this.#level >= GATEWAY_PRODUCERS_LEVEL
     const epoch = ++this.#count
     for (const [seq, record] of this.#records(wanted).entries()) {
-      const id = isProducer || this.#level < IDS_LEVEL ? undefined : `id ${++this.#count}`
+      const id = isProducer ? undefined : `id ${++this.#count}`
       const headers: RequestHeaders = isProducer
         ? { 'producer-id': 'shop', 'producer-epoch': epoch, 'producer-seq': seq }
         : onlyGiven({ 'idempotency-key': id }) as RequestHeaders
@@ -729,7 +718,7 @@ export class World {
 
   /** Follows docs/operations/disaster-recovery.md. */
   async #restore (withArchive: boolean): Promise<void> {
-    await this.#site.replaceCluster(this.#backupLevel!)
+    await this.#site.replaceCluster()
     this.#handles.clear()
     this.#level = this.#backupLevel!
     const options = withArchive ? { archive: ARCHIVE, acceptErased: true } : {}
@@ -774,7 +763,7 @@ export class World {
     }
     for (const record of this.models.flatMap(({ records }) => records)) {
       // The archive has no id log, so it may return a record's position without its data or its id.
-      if (this.#level < IDS_LEVEL || (withArchive && record.gone != null)) {
+      if (withArchive && record.gone != null) {
         record.id = undefined
       }
     }

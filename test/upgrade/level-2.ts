@@ -1,4 +1,4 @@
-/** Uses each feature of level 2 once, for the check of an upgrade and for the frozen files of a release. */
+/** Uses each feature of level 2 once, for the frozen files of a release. */
 import { eventually } from '../cluster/eventually.js'
 import { createAcls, quotaChange, throwIfFailed } from '../features/kafka/acl-client.js'
 import { groupConfigsRequest, ShareConsumer } from '../features/kafka/share-consumer.js'
@@ -14,7 +14,7 @@ export interface Operator {
   readonly brokers: readonly RawClient[]
 }
 
-/** Creates the stream that the features use. That works at any level. */
+/** Creates the stream that the features use. */
 export async function createJobs (client: Client): Promise<void> {
   const jobs = await client.createStream('jobs', SMALL)
   for (const value of '012') {
@@ -22,7 +22,6 @@ export async function createJobs (client: Client): Promise<void> {
   }
 }
 
-/** At level 1, each of these functions throws the cluster's refusal. */
 export const LEVEL_2: Readonly<Record<string, (operator: Operator) => Promise<unknown>>> = {
   async 'an id' ({ client }) {
     const jobs = await client.openStream('jobs')
@@ -64,10 +63,7 @@ async function acceptFirstJob (brokers: readonly RawClient[]): Promise<void> {
       const member = await ShareConsumer.on(kafka, SHARE_GROUP, 'jobs')
       const join = { groupId: SHARE_GROUP, memberId: member.memberId, subscribedTopicNames: ['jobs'] }
       await kafka.ask('FindCoordinator', 3, { key: SHARE_GROUP })
-      const joined = await kafka.ask('ShareGroupHeartbeat', 1, join)
-      if (joined.errorMessage?.includes('needs level') === true) {
-        throwIfFailed(joined)
-      }
+      await kafka.ask('ShareGroupHeartbeat', 1, join)
       const { records } = await member.fetch({ maxRecords: 1, shareAcquireMode: 1 })
       if (records.length > 0) {
         return await member.acknowledge('accept', [0]) === 0

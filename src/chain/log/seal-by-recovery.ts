@@ -72,6 +72,8 @@ export interface RecoveryRequest extends RemainingLog {
   readonly successor: RecoveryPlan
   /** only in a catalog: peer id of the new join secret's key */
   readonly joinKey?: string | undefined
+  /** only in a catalog: the level to which the recovery raises the cluster @default it stays */
+  readonly level?: number | undefined
   /** the stream's last recovery, which the remaining log may precede @default none */
   readonly earlier?: Pick<Recovery, 'resumeAt' | 'timestamp'> | undefined
   /** heights to add to the gap @default 0 */
@@ -103,7 +105,7 @@ export interface RecoveredSegment {
  * @throws {InvalidCertificateError} if the receipt isn't one of these frames
  */
 export async function sealByRecovery (request: RecoveryRequest): Promise<RecoveredSegment> {
-  const { segment: { stream, segment, descriptor }, receipt, joinKey, now, signer } = request
+  const { segment: { stream, segment, descriptor }, receipt, joinKey, level, now, signer } = request
   checkSigner(request)
   const remains = await Remains.read(request)
   const { log } = remains
@@ -126,7 +128,7 @@ export async function sealByRecovery (request: RecoveryRequest): Promise<Recover
       reason: SealReason.recovered,
       successorBytes,
       producersHash: producersHashOf(log),
-      recovery: { signer: signer.peerId, cut, receipt, joinKey }
+      recovery: { signer: signer.peerId, cut, receipt, joinKey, level }
     }),
     now
   ))

@@ -253,7 +253,7 @@ async function restored (
     import('../../bootstrap/join-secret.js'),
     import('../options/files.js')
   ])
-  const { cluster, recovery, run, moment, former, hadArchive } = await restoreCluster(folder, {
+  const { cluster, recovery, run, moment, former, hadArchive, levels } = await restoreCluster(folder, {
     ...layout,
     backup: resolveLocation(cwd, backup),
     recoveryKey: key == null ? 'new' : signerOf(await keyOf(key.file, cwd, key.flag)),
@@ -272,6 +272,11 @@ async function restored (
         moment?.toISOString() ?? 'that run'
       } may be lost.`,
       `recovery ${describeRecovery(recovery)}`,
+      ...levels.restored > levels.backedUp
+        ? [
+          `This version runs no nodes at the backup's level ${levels.backedUp}, so the cluster has level ${levels.restored}.`
+        ]
+        : [],
       `${
         formatCount(former.length, 'former node')
       } will be named in erasure reports until you confirm with catenary node forget that the data there is deleted.`,

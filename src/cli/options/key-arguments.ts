@@ -39,7 +39,7 @@ export async function resolveKeys (texts: readonly string[], context: KeyContext
   return resolved
 }
 
-/** Lets the output show the names of keys. If they are unavailable, as below level 2, it shows only peer ids. */
+/** Lets the output show the names of keys. If they are unavailable, it shows only peer ids. */
 export async function learnKeyNames ({ client, terminal, output }: KeyContext): Promise<void> {
   if (output.isJson) {
     return

@@ -237,7 +237,7 @@ export class ClusterAccess {
   }
 
   /**
-   * Gives a key a name, which replaces its previous name. No permission changes. This needs level 2.
+   * Gives a key a name, which replaces its previous name. No permission changes.
    *
    * @throws {NotAllowedError} unless the caller is an operator
    * @throws {InvalidArgumentError} if another key or a node has the name

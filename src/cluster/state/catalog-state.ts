@@ -184,7 +184,10 @@ export function applyBlock (
 
 /**
  * Applies a verified frame of the catalog if it is the seal of a recovery: the successor's writers replace all nodes,
- * and the signer becomes an operator. This isn't a command, so it can't be submitted to a living cluster.
+ * the signer becomes an operator, and the level may rise. This isn't a command, so it can't be submitted to a living
+ * cluster.
+ *
+ * @throws {UpgradeNeededError} if it raises the cluster to an unknown level
  */
 export function applySeal (state: CatalogState, frame: Frame): void {
   const { kind, height, timestamp } = frame
@@ -192,6 +195,7 @@ export function applySeal (state: CatalogState, frame: Frame): void {
     ? decodeSeal(frame.data().next().value!)
     : {}
   if (recovery != null && successor != null) {
+    partOf(state, clusterLevel).level = checkKnown(Math.max(levelOf(state), recovery.level ?? 0))
     replaceMembers(partOf(state, members), successor, recovery.joinKey, height, levelOf(state))
     restoreAccess(partOf(state, access), state.cluster, successor.settings.writers, recovery.signer, height)
     setRecoveryKeys(partOf(state, recoveryKeys), successor.recoveryKeys!)

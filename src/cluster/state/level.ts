@@ -1,6 +1,6 @@
 /**
  * The cluster's level, which decides which features its nodes may use. Only an operator raises it, and only once all
- * members support the new level. It never decreases.
+ * members support the new level. A restore, which replaces all members, may raise it too. It never decreases.
  */
 import { InvalidArgumentError } from '../../base/errors.js'
 import { checkSupported, LEVEL_MAX, whyNotRaised } from '../../base/level.js'

@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { Job } from '../../actors/runtime/job.js'
 import { unlessAborted } from '../../base/abort.js'
 import { WrongDirectoryError } from '../../base/errors.js'
-import { CELLS_LEVEL, CELLS_MAX } from '../../base/members.js'
+import { CELLS_MAX } from '../../base/members.js'
 import { partOf } from '../../cluster/state/catalog-state.js'
 import { ADDRESSES_MAX, members as family } from '../../cluster/state/members.js'
 import { cellsIn } from '../../storage/cell-folders.js'
@@ -38,7 +38,6 @@ export class CellKeeper extends Job {
   readonly #parts: CellParts
   /** the numbers of the cells that may have a directory */
   readonly #onDisk = new Set<number>()
-  #hasReportedLevel = false
   #lastFailure = ''
 
   constructor (group: KeptCells, parts: CellParts) {
@@ -49,7 +48,7 @@ export class CellKeeper extends Job {
 
   /** Returns the numbers of the further cells that should be running. */
   expected (): number[] {
-    return this.#parts.runtime.catalog.level < CELLS_LEVEL ? [] : this.#wanted()
+    return furtherCells(this.#group.cells)
   }
 
   /** Checks the cells' directories and ports, before the first cell starts. */
@@ -61,7 +60,7 @@ export class CellKeeper extends Job {
         this.#onDisk.add(number)
       }
     }
-    await checkCellPorts(options, [...new Set([...this.#wanted(), ...this.#onDisk])])
+    await checkCellPorts(options, [...new Set([...this.expected(), ...this.#onDisk])])
   }
 
   /** Starts the cells that have a directory. @throws {WrongDirectoryError} if a member's directory is missing */
@@ -115,18 +114,14 @@ export class CellKeeper extends Job {
   }
 
   protected async run (signal: AbortSignal): Promise<void> {
-    const { catalog, catalogStream, cellRoster, log } = this.#parts.runtime
-    const numbers = new Set([...this.#wanted(), ...this.#onDisk, ...cellRoster.further().map(({ cell }) => cell!)])
+    const { catalogStream, cellRoster, log } = this.#parts.runtime
+    const numbers = new Set([...this.expected(), ...this.#onDisk, ...cellRoster.further().map(({ cell }) => cell!)])
     if (numbers.size === 0 && cellRoster.former().every(({ isForgotten }) => isForgotten)) {
       return
     }
     try {
       if (!catalogStream.isRead) {
         await unlessAborted(catalogStream.catchUp(), signal)
-      }
-      if (catalog.level < CELLS_LEVEL) {
-        this.#reportLevel()
-        return
       }
       await this.#checkNoneIsLost()
       await this.#keepAll(numbers)
@@ -239,19 +234,6 @@ export class CellKeeper extends Job {
     }
   }
 
-  #reportLevel (): void {
-    const { catalog, log } = this.#parts.runtime
-    if (!this.#hasReportedLevel) {
-      this.#hasReportedLevel = true
-      log.warn(
-        "could not start %d cells: they need level %d, and the cluster has level %d. This node runs one cell, with that cell's part of the limits, until you upgrade all nodes, and run catenary cluster upgrade",
-        this.#group.cells,
-        CELLS_LEVEL,
-        catalog.level
-      )
-    }
-  }
-
   #isRemoved (peerId: string | undefined): boolean {
     return peerId != null && partOf(this.#parts.runtime.catalog.state, family).removed.has(peerId)
   }
@@ -262,10 +244,6 @@ export class CellKeeper extends Job {
     const { members, removed } = partOf(catalog.state, family)
 
     return (removed.get(peerId) ?? 0) > (members.get(self)?.height ?? Infinity)
-  }
-
-  #wanted (): number[] {
-    return furtherCells(this.#group.cells)
   }
 
   #directoryOf (number: number): CellDirectory {

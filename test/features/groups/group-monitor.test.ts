@@ -53,7 +53,6 @@ describe('the lag of groups', () => {
       },
       catalog: {
         nameOf: stream => mastered.find(one => one.stream === stream)?.name,
-        level: 2,
         byName: () => undefined,
         byStream: () => undefined,
         partitionsOf: () => []

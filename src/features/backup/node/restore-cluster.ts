@@ -27,7 +27,7 @@ import { openFileStorage } from '../../../storage/index.js'
 import { createClientHost } from '../../../transport/client-host.js'
 import { makeKey, OPERATOR_KEY_FILE, signerOf } from '../../../transport/keys.js'
 import { CATALOG_SHARDS_MAX, initNodes, nodeFolder } from '../../../node/start/cluster-file.js'
-import { checkSupported } from '../../../base/level.js'
+import { LEVEL_MAX, LEVEL_MIN } from '../../../base/level.js'
 import { nodesOf } from '../../../base/members.js'
 import type { CertifiedSeal, Recovery, Signer } from '../../../chain/index.js'
 import type { Cut } from '../../../client/admin/choose-cut.js'
@@ -78,6 +78,8 @@ export interface RestoredCluster {
   readonly former: ReadonlyArray<Pick<MemberRecord, 'peerId' | 'name'>>
   /** true if the cluster has used an archive, which the restored cluster can take over */
   readonly hadArchive: boolean
+  /** the backup's level, and the new cluster's. They differ if this build runs no nodes at the backup's level */
+  readonly levels: { readonly backedUp: number, readonly restored: number }
 }
 
 /**
@@ -99,6 +101,7 @@ export async function restoreCluster (dir: string, options: RestoreClusterOption
   // This is read before the recovery, because the recovery's seal removes the archive's claims from the catalog's
   // state.
   const hadArchive = partOf(state, archive).claims.length > 0
+  const backedUpLevel = levelOf(state)
   const isNewKey = recoveryKey === 'new'
   if (!isNewKey) {
     checkSigner({ segment: cut.segment, signer: recoveryKey })
@@ -122,7 +125,8 @@ export async function restoreCluster (dir: string, options: RestoreClusterOption
     run: manifest.run,
     moment,
     former: former.map(({ peerId, name }) => ({ peerId, name })),
-    hadArchive
+    hadArchive,
+    levels: { backedUp: backedUpLevel, restored: levelOf(state) }
   }
 }
 
@@ -139,7 +143,6 @@ export interface CatalogToRestore {
 export async function readCatalogToRestore (folder: BackupFolder, signal: AbortSignal): Promise<CatalogToRestore> {
   const manifest = await folder.manifest()
   const state = await backedUpCatalog(folder, signal, manifest)
-  checkSupported(levelOf(state))
   const { genesisBytes } = state
   const source = await backupSource(folder, manifest.catalog)
   const cut = await chooseCut({ genesisBytes, sources: [source], verify: folder.verify, clock: systemClock }, signal)
@@ -185,6 +188,8 @@ export async function continueCatalog (
       recoveryKeys: isNewKey ? [signer.peerId] : partOf(state, recoveryKeys).current
     },
     joinKey,
+    // Builds with a lower maximum can't read this field, so a lower level wouldn't let them run the cluster either.
+    level: levelOf(state) < LEVEL_MIN ? LEVEL_MAX : undefined,
     now: systemClock.nowMicros(),
     signer,
     isNewKey

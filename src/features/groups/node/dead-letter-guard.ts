@@ -29,7 +29,7 @@ export interface UnattendedGroup {
 }
 
 export interface DeadLetterGuardOptions {
-  readonly catalog: Pick<CatalogActor, 'level' | 'allStreams' | 'kafkaGroupConfigs'>
+  readonly catalog: Pick<CatalogActor, 'allStreams' | 'kafkaGroupConfigs'>
   /** the node's own client */
   readonly client: CoreClient
   readonly clock: Clock
@@ -97,7 +97,7 @@ export class DeadLetterGuard {
   }
 
   #shareGroupOf ({ name }: NamedStream): string | undefined {
-    return shareGroupOf(groupOfStream(name), this.#options.catalog.level)
+    return shareGroupOf(groupOfStream(name))
   }
 
   /** Returns a group's committed state; undefined if the group has none yet, or was just removed. */

@@ -46,7 +46,7 @@ type MonitoredShard = SelectableShard & Pick<SegmentOwner, 'role' | 'stream' | '
 
 export interface GroupMonitorOptions {
   readonly shards: SelectableShards<MonitoredShard>
-  readonly catalog: Pick<CatalogActor, 'nameOf' | 'level' | 'byName' | 'byStream' | 'partitionsOf'>
+  readonly catalog: Pick<CatalogActor, 'nameOf' | 'byName' | 'byStream' | 'partitionsOf'>
   readonly services: {
     readonly group: Pick<NodeGroupService, 'liveState' | 'readState'>,
     readonly observe: Pick<NodeObserveService, 'recordLags'>
@@ -181,7 +181,7 @@ export class GroupMonitor extends Job {
   /** Returns the first height that a group can receive. DeleteRecords only hides records from Kafka's clients. */
   #startFor (group: string, source: StreamId): Height {
     const { catalog } = this.#options
-    const isShared = shareGroupOf(group, catalog.level) != null
+    const isShared = shareGroupOf(group) != null
 
     return isShared ? catalog.byStream(source)?.kafkaStart ?? 0 : 0
   }

@@ -35,9 +35,9 @@ export async function checkMayLoseBlocks ({ catalog, catalogStream }: Core, sett
  * @throws {InvalidArgumentError}
  */
 export async function checkShareGroupUnused (core: Core, { named, removed, author }: StreamLoss): Promise<void> {
-  const { catalog, client, clock, members } = core
+  const { client, clock, members } = core
   const group = groupOfStream(named.name)
-  if (kindOf(named.name).name !== 'group' || shareGroupOf(group, catalog.level) == null || members.has(author)) {
+  if (kindOf(named.name).name !== 'group' || shareGroupOf(group) == null || members.has(author)) {
     return
   }
   await inParallel(removed, ASKED_AT_ONCE, async ({ name }) => {

@@ -6,7 +6,7 @@
 import { forgetPurged } from '../../../actors/runtime/forget-purged.js'
 import { withDeadline } from '../../../base/deadline.js'
 import { BusyError } from '../../../base/errors.js'
-import { idLogName, IDS_LEVEL, idWindowMsOf } from '../../../chain/index.js'
+import { idLogName, idWindowMsOf } from '../../../chain/index.js'
 import { windowStartHeight } from './id-index.js'
 import { IdRecords } from './id-records.js'
 import type { SegmentOwner } from '../../../actors/shard/segment-owner.js'
@@ -45,7 +45,7 @@ export class RestoredIds {
     const { catalog } = this.#core
     const settings = catalog.byStream(stream)?.genesis.descriptor.settings
     const recovery = catalog.lastRecoveryOf(stream)?.recovery
-    if (recovery == null || settings?.content !== 'records' || catalog.level < IDS_LEVEL) {
+    if (recovery == null || settings?.content !== 'records') {
       return false
     }
     const search = this.#searches.get(stream)

@@ -29,8 +29,6 @@ const TROUBLED_ROUTE_EVERY_MS = 25
 const LISTED_AFTER_MS = 2_000
 /** how long a master serves sealed segments itself after a follower has sent the consumer back, in ms */
 const KEPT_MS = 30_000
-/** A build that doesn't support this level rejects every Fetch as a follower. */
-const FOLLOWERS_SERVE_FROM_LEVEL = 2
 /** the maximum number of entries in each cache */
 const ENTRIES_MAX = 65_536
 
@@ -145,14 +143,13 @@ export class ZoneRouting {
   }
 
   #toFollower (owner: SegmentOwner, offset: Height, consumer: ZonedConsumer): Found | undefined {
-    const { members, catalog, clock } = this.#runtime
+    const { members, clock } = this.#runtime
     const { zone, session } = consumer
     if (owner.certificate != null || offset > owner.commitEnd || offset < startOf(this.#runtime, owner.stream)) {
       return undefined
     }
     const follower = owner.followersWith(offset, clock.nowMicros() - 1000 * REFERRED_LAG_MS_MAX).find(peer =>
-      members.zoneOf(peer) === zone && this.#serves(peer, session) &&
-      (catalog.member(peer)?.levelMax ?? catalog.level) >= FOLLOWERS_SERVE_FROM_LEVEL
+      members.zoneOf(peer) === zone && this.#serves(peer, session)
     )
     if (follower == null) {
       return undefined

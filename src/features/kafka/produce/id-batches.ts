@@ -9,7 +9,7 @@
 import { BusyError, NotMasterError, RepeatedIdsError, TooLargeError } from '../../../base/errors.js'
 import { lruCache } from '../../../base/lru-cache.js'
 import { Turns } from '../../../base/turns.js'
-import { FrameBuilder, frameBytesMax, idLogName, idOfRecord, IDS_LEVEL } from '../../../chain/index.js'
+import { FrameBuilder, frameBytesMax, idLogName, idOfRecord } from '../../../chain/index.js'
 import { REPEATED_IDS_MAX } from '../../../chain/pb/options.pb.js'
 import { repeatsIn } from '../../../protocols/append/repeated-ids.js'
 import { RecordError } from '../topics/topic-policy.js'
@@ -75,7 +75,7 @@ export class IdBatches {
     hasIds: boolean
   ): boolean {
     const { catalog } = this.#options
-    if (settings.content !== 'records' || catalog.level < IDS_LEVEL) {
+    if (settings.content !== 'records') {
       return false
     }
     if (hasIds || (numbers.producer != null && catalog.byName(idLogName(settings.name)) != null)) {

@@ -40,7 +40,7 @@ export async function configsToChange (runtime: Runtime, group: string, session:
     throw new KafkaError(KAFKA.groupAuthorizationFailed, access.refusal(session, 'configureGroup', asked).message)
   }
   await catalogStream.catchUp()
-  await checkShareGroup(runtime, group)
+  checkShareGroup(group)
 
   return configsFrom(catalog.kafkaGroupConfigs.get(group))
 }

@@ -188,7 +188,7 @@ export class ShareAdmin implements ShareGroupAdmin {
     session: Session
   ): Promise<ResponseOf<'AlterShareGroupOffsets'>> {
     const coordinator = await this.#options.lookup.coordinator(groupId, session)
-    await checkShareGroup(this.#runtime, groupId)
+    checkShareGroup(groupId)
     await this.#demandEmpty(coordinator, groupId, session)
     if (coordinator.list().has(groupId)) {
       throw notFound(groupId)

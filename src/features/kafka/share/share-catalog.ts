@@ -1,7 +1,5 @@
 /** Finds share groups in the catalog. The share group `ID` has the native group `share.ID` on each of its topics. */
-import { UpgradeNeededError } from '../../../base/errors.js'
 import { groupBy } from '../../../base/group-by.js'
-import { demandLevel } from '../../../base/level.js'
 import {
   fromText,
   groupStreamName,
@@ -12,14 +10,13 @@ import {
   sha256,
   toHex
 } from '../../../chain/index.js'
-import { SHARE_LEVEL, SHARE_PREFIX } from '../../../chain/share-prefix.js'
+import { SHARE_PREFIX } from '../../../chain/share-prefix.js'
 import { isTopicName } from '../topics/topics.js'
 import { KAFKA, KafkaError } from '../wire/errors.js'
 import type { GatewayRuntime } from '../runtime.js'
 import type { StreamId } from '../../../chain/index.js'
 import type { NamedStream } from '../../../cluster/catalog.js'
 
-const NEED = { name: 'A share group', level: SHARE_LEVEL }
 /** With its prefix, the name of the native group has at most 100 characters, like that of any other. */
 const ID_LENGTH_MAX = 100 - SHARE_PREFIX.length
 /** matches the parts by which the names of internal streams are recognized */
@@ -49,14 +46,8 @@ interface ShareIndex {
 
 const indexes = new WeakMap<Catalog, ShareIndex>()
 
-/** @throws {KafkaError} if the cluster's level is too low for share groups, or no share group can have this id */
-export async function checkShareGroup (
-  { catalog, catalogStream }: Pick<GatewayRuntime, 'catalog' | 'catalogStream'>,
-  group: string
-): Promise<void> {
-  await demandLevel(NEED, { catalog, recheck: async () => await catalogStream.recheck() }).catch((err: unknown) => {
-    throw err instanceof UpgradeNeededError ? new KafkaError(KAFKA.unsupportedVersion, err.message) : err
-  })
+/** @throws {KafkaError} if no share group can have this id */
+export function checkShareGroup (group: string): void {
   if (!isStreamName(group) || group.length > ID_LENGTH_MAX || RESERVED.test(group)) {
     throw new KafkaError(
       KAFKA.invalidGroupId,
@@ -101,16 +92,14 @@ function indexOf (catalog: Catalog): ShareIndex {
   }
   const pairs = []
   const copiers = []
-  if (catalog.level >= NEED.level) {
-    for (const { name, stream } of catalog.streams) {
-      const at = name.indexOf(INFIX)
-      if (at > 0 && isTopicName(name.slice(0, at))) {
-        pairs.push({ topic: name.slice(0, at), group: name.slice(at + INFIX.length) })
-      }
-      const target = kindOf(name).name === 'pipeline' ? catalog.byName(parentOf(name)!) : undefined
-      if (target != null && COPIER_NAME.test(pipelineOfStream(name))) {
-        copiers.push({ name: pipelineOfStream(name), stream, target })
-      }
+  for (const { name, stream } of catalog.streams) {
+    const at = name.indexOf(INFIX)
+    if (at > 0 && isTopicName(name.slice(0, at))) {
+      pairs.push({ topic: name.slice(0, at), group: name.slice(at + INFIX.length) })
+    }
+    const target = kindOf(name).name === 'pipeline' ? catalog.byName(parentOf(name)!) : undefined
+    if (target != null && COPIER_NAME.test(pipelineOfStream(name))) {
+      copiers.push({ name: pipelineOfStream(name), stream, target })
     }
   }
   const index = {

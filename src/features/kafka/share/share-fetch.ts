@@ -119,7 +119,7 @@ export class ShareFetch {
       )
     }
     await this.#options.lookup.check(groupId, session)
-    await checkShareGroup(this.#runtime, groupId)
+    checkShareGroup(groupId)
     if (!await awaitPartitions(this.#runtime, session, 'read', named.map(id => this.#byName(id)))) {
       throw new BusyError("This node can't read the catalog of its cluster")
     }

@@ -43,7 +43,7 @@ export class ShareHeartbeats {
         try {
           await lookup.check(groupId, session)
           checkHeartbeat(request)
-          await checkShareGroup(runtime, groupId)
+          checkShareGroup(groupId)
           return await lookup.ask(groupId, session, async found => await this.#heartbeat(found, request, session))
         } catch (err) {
           return { errorCode: lookup.codeOf(err), errorMessage: messageOf(err) }

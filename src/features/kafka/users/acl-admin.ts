@@ -1,5 +1,5 @@
 /** Creates, lists and deletes ACLs. These requests don't see the catalog's native grants. */
-import { ACLS_LEVEL, RESOURCE_TYPES, scopeOf, whyNotAcl } from '../../../access/acls.js'
+import { RESOURCE_TYPES, scopeOf, whyNotAcl } from '../../../access/acls.js'
 import { ALL, covers } from '../../../access/rules.js'
 import { ANONYMOUS_NAME, USER_PREFIX, userNameIn } from '../../../access/users.js'
 import { groupBy } from '../../../base/group-by.js'
@@ -78,7 +78,7 @@ export class AclAdmin {
       if (!delegation.may()) {
         throw delegation.refusal()
       }
-      const acl = aclFrom(creation, catalog.level)
+      const acl = aclFrom(creation)
       delegation.demand(scopeOf(acl))
       const refusal = checkAllow(acl)
       if (refusal != null) {
@@ -187,7 +187,7 @@ function firstFailure<Item> (items: readonly Item[], check: (item: Item) => unkn
 }
 
 /** @throws {KafkaError} unless the ACL would have the effect that it has in Kafka */
-function aclFrom (creation: Creation, level: number): Acl {
+function aclFrom (creation: Creation): Acl {
   const { resourceType, resourceName: name, resourcePatternType: type, operation, permissionType, host } = creation
   const user = userNameIn(creation.principal)
   const isCluster = resourceType === RESOURCE_TYPES.cluster
@@ -202,11 +202,6 @@ function aclFrom (creation: Creation, level: number): Acl {
   }
   if (permissionType === ALLOW && isPeerId(user)) {
     throw invalid(`An ALLOW doesn't apply to a key. Use: catenary grant ${user} RIGHTS PATTERN`)
-  }
-  if (level < ACLS_LEVEL && (permissionType === DENY || host !== ALL)) {
-    throw invalid(
-      `An ACL with a DENY or a host needs level ${ACLS_LEVEL}, and the cluster has level ${level}. Upgrade all nodes, and run catenary cluster upgrade`
-    )
   }
   if (type !== PATTERN.literal && (type !== PATTERN.prefixed || isCluster)) {
     throw invalid('The pattern of an ACL must be LITERAL, or PREFIXED unless it is for the cluster')

@@ -2,7 +2,6 @@
  * Changes users and ACLs on behalf of a Kafka client. The node signs the commands with its own key, because it doesn't
  * have the client's key.
  */
-import { ACLS_LEVEL } from '../../../access/acls.js'
 import { ALL, NODES } from '../../../access/rules.js'
 import { NotAllowedError } from '../../../base/errors.js'
 import { COMMAND_BYTES_MAX } from '../../../chain/index.js'
@@ -13,11 +12,6 @@ import type { CatalogChange } from '../../../chain/index.js'
 import type { GatewayRuntime } from '../runtime.js'
 import type { Session } from '../session.js'
 
-/**
- * At level 1, a change counts as at least this many bytes against the client's quota. The catalog then limits how many
- * such commands each node may submit, and one client must not use up that limit with small changes.
- */
-const CHANGE_BYTES_MIN = 2_560
 /** an upper bound for the bytes that the node's signature and peer id add to a command */
 const SIGNED_BYTES = 1_024
 const NO_NONCE = '0'.repeat(32)
@@ -168,17 +162,15 @@ export class Delegation {
   }
 
   /**
-   * Counts the commands of one request against the client's quota. From level 2 on, a client that manages the whole
-   * cluster has no such quota: tools send all users again every few minutes, and this client could do worse anyway.
+   * Counts the commands of one request against the client's quota. A client that manages the whole cluster has no such
+   * quota: tools send all users again every few minutes, and this client could do worse anyway.
    *
    * @throws {QuotaError}
    */
   #count (changes: readonly CatalogChange[]): void {
-    const { catalog, changeQuota } = this.#runtime
-    const isFirstLevel = catalog.level < ACLS_LEVEL
-    if (changes.length > 0 && (isFirstLevel || !this.#has(this.#session, 'changeAccess', ALL))) {
+    if (changes.length > 0 && !this.#has(this.#session, 'changeAccess', ALL)) {
       const bytes = changes.reduce((sum, change) => sum + this.#bytesOf(change), 0)
-      changeQuota.count(this.#session.peer, undefined, ALL, isFirstLevel ? Math.max(bytes, CHANGE_BYTES_MIN) : bytes)
+      this.#runtime.changeQuota.count(this.#session.peer, undefined, ALL, bytes)
     }
   }
 }

@@ -1,6 +1,6 @@
 /** Changes and lists the quotas of users and client ids. */
 import { ALL } from '../../../access/rules.js'
-import { CLIENT_QUOTAS_LEVEL, DEFAULT_CLIENT_ID, quotaKey } from '../../../access/user-quotas.js'
+import { DEFAULT_CLIENT_ID, quotaKey } from '../../../access/user-quotas.js'
 import { whyNotQuota } from '../../../cluster/state/users.js'
 import { distinct, repeatedKeys } from '../wire/distinct.js'
 import { adminFailure, KAFKA, KafkaError } from '../wire/errors.js'
@@ -73,7 +73,7 @@ export class QuotaAdmin {
         if (repeated.has(keyOf(change)) || repeatedKeys(change.ops, ({ key }) => key).size > 0) {
           throw invalid('The request names this entity, or one of its quotas, more than once')
         }
-        const quota = quotaOf(change, this.#runtime.catalog.level)
+        const quota = quotaOf(change)
         return validateOnly || this.#isStored(quota) ? [] : [quota]
       },
       invalid: KAFKA.invalidRequest,
@@ -127,7 +127,7 @@ function entityOf ({ user, clientId, isShared }: UserQuota): Entity {
 }
 
 /** @throws {KafkaError} unless the change is valid, and the nodes would enforce it */
-function quotaOf ({ entity, ops }: QuotaChange, level: number): UserQuota {
+function quotaOf ({ entity, ops }: QuotaChange): UserQuota {
   const rates: Partial<Record<RateName, number>> = {}
   for (const { key, value, remove } of ops) {
     const rate = RATES.get(key)
@@ -142,11 +142,6 @@ function quotaOf ({ entity, ops }: QuotaChange, level: number): UserQuota {
   const reason = whyNotQuota(quota)
   if (reason != null) {
     throw invalid(reason)
-  }
-  if (quota.clientId != null && level < CLIENT_QUOTAS_LEVEL) {
-    throw invalid(
-      `A quota for a client id needs level ${CLIENT_QUOTAS_LEVEL}, and the cluster has level ${level}. Upgrade all nodes, and run catenary cluster upgrade`
-    )
   }
 
   return quota

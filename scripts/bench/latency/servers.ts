@@ -6,8 +6,7 @@ import { freePorts } from '../../../src/node/start/free-ports.js'
 import { startNats } from '../peers/nats.js'
 import { ServerProcess } from '../peers/server-process.js'
 import type * as NodeLibrary from '../../../src/api/node/index.js'
-import type { NatsTarget } from '../peers/nats-wire.js'
-import type { NatsSettings } from '../peers/nats.js'
+import type { NatsSettings, NatsTarget } from '../peers/nats.js'
 
 const SERVERS = 3
 

@@ -58,7 +58,7 @@ export async function oneInFlight (
   connection: Connection,
   { topic, size, ack, seconds }: AppendLoad
 ): Promise<number[]> {
-  const producer = await connection.producer(topic, { ack, prompt: true })
+  const producer = await connection.producer(topic, { ack })
   const record = randomBytes(size)
   const endMs = performance.now() + seconds * 1000
   const times: number[] = []

@@ -21,8 +21,6 @@ export interface TopicSettings {
 export interface ProducerOptions {
   /** `master`: one server has taken the record; `quorum`: a majority of its copies has */
   readonly ack: Ack
-  /** as few records as possible wait for others to travel with. Only RabbitMQ's client needs this @default false */
-  readonly prompt?: boolean
   /** called as acknowledgements come, in order, with the number of records and where they went, if that is known */
   readonly onAck?: (count: number, segment?: string) => void
 }

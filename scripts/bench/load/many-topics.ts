@@ -46,7 +46,7 @@ export async function appendToMany (
 ): Promise<ManyTopicsResult> {
   const record = randomBytes(size)
   const producers = await Promise.all(
-    Array.from({ length: topics }, async (_, index) => connection.producer(`${prefix}-${index}`, { ack, prompt: true }))
+    Array.from({ length: topics }, async (_, index) => connection.producer(`${prefix}-${index}`, { ack }))
   )
   const timesMs: number[] = []
   const startedMs = performance.now()

@@ -21,7 +21,7 @@ export async function appendPaced (
   connection: Connection,
   { topic, size, ack, seconds, rate }: PacedLoad
 ): Promise<number> {
-  const producer = await connection.producer(topic, { ack, prompt: true })
+  const producer = await connection.producer(topic, { ack })
   const record = randomBytes(Math.max(size, STAMP_BYTES))
   const total = Math.round(rate * seconds)
   const startedMs = clockMs()

@@ -1,49 +1,70 @@
-import type { Wire } from './wire.js'
+import type { Producer } from '../load/connection.js'
 
-/** Counts what a producer has sent and what is acknowledged of it, for producers that wait for one another. */
-export class InFlight {
-  sent = 0
-  acked = 0
-  readonly #wire: Wire
-  readonly #most: number
-  #waiting: { readonly until: number, readonly resolve: () => void } | undefined
+/** the most unacknowledged bytes, which only limits large records */
+const BYTES_MAX = 16 * 1024 * 1024
 
-  /** `most`: records that may be unacknowledged */
-  constructor (wire: Wire, most: number) {
-    this.#wire = wire
-    this.#most = most
+export interface InFlightOptions {
+  /** the most unacknowledged records */
+  readonly recordsMax: number
+  /** Hands a record to the peer's client, which may keep it. */
+  readonly send: (record: Buffer) => void
+  readonly onAck?: ((count: number) => void) | undefined
+  readonly close?: () => Promise<void>
+}
+
+/** Limits the unacknowledged records of a peer's client, which has no such limit itself. */
+export class InFlight implements Producer {
+  readonly #options: InFlightOptions
+  #count = 0
+  #countMax = 0
+  #failure: Error | undefined
+  #waiting: PromiseWithResolvers<void> & { readonly count: number } | undefined
+
+  constructor (options: InFlightOptions) {
+    this.#options = options
   }
 
-  get hasRoom (): boolean {
-    return this.sent - this.acked < this.#most && this.#wire.hasRoom
+  write (record: Buffer): boolean {
+    this.#countMax = Math.min(this.#options.recordsMax, BYTES_MAX / record.length)
+    this.#count++
+    // The loads reuse their buffer.
+    this.#options.send(Buffer.from(record))
+
+    return this.#count < this.#countMax
   }
 
-  /** All up to `acked` are acknowledged. */
-  settle (acked: number): void {
-    this.acked = Math.max(this.acked, acked)
-    if (this.#waiting != null && this.acked >= this.#waiting.until) {
-      const { resolve } = this.#waiting
-      this.#waiting = undefined
-      resolve()
+  acknowledge (count: number): void {
+    this.#count -= count
+    this.#options.onAck?.(count)
+    if (this.#waiting != null && this.#count <= this.#waiting.count) {
+      this.#waiting.resolve()
     }
   }
 
-  /** Resolves once half of what may be in flight is acknowledged; acknowledgements follow on bytes that were sent. */
+  fail (err: Error): void {
+    this.#failure ??= err
+    this.#waiting?.reject(err)
+  }
+
   async drained (): Promise<void> {
-    await this.#until(Math.min(this.sent, Math.max(this.acked + 1, this.sent - (this.#most >> 1))))
+    await this.#untilAtMost(this.#countMax / 2)
   }
 
-  async flushed (): Promise<void> {
-    await this.#until(this.sent)
+  async flush (): Promise<void> {
+    await this.#untilAtMost(0)
   }
 
-  async #until (until: number): Promise<void> {
-    if (this.acked >= until) {
-      return
+  async close (): Promise<void> {
+    await this.#options.close?.()
+  }
+
+  async #untilAtMost (count: number): Promise<void> {
+    if (this.#failure != null) {
+      throw this.#failure
     }
-    const { promise, resolve } = Promise.withResolvers<void>()
-    this.#waiting = { until, resolve }
-    this.#wire.flush()
-    await this.#wire.orFailure(promise)
+    if (this.#count > count) {
+      this.#waiting = { ...Promise.withResolvers<void>(), count }
+      await this.#waiting.promise
+    }
   }
 }

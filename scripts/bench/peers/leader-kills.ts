@@ -9,10 +9,10 @@ export interface Drive {
   /** Must be called before server `index` is killed. */
   avoid(index: number): Promise<void>
   /** Appends one record at the current leader. Rejects after a short time without an acknowledgement. */
-  append(): Promise<void>
+  append(record: Buffer): Promise<void>
   /** whether all copies are up and complete */
   isWhole(): Promise<boolean>
-  close(): void
+  close(): Promise<void>
 }
 
 export interface LeaderKills {
@@ -21,6 +21,7 @@ export interface LeaderKills {
   readonly drive: (topic: string) => Promise<Drive>
 }
 
+const RECORD = Buffer.alloc(100, 1)
 /** between one acknowledgement and the next append, and after a failure */
 const PAUSE_MS = 5
 /** of quiet writing before the kill */
@@ -38,7 +39,7 @@ export async function killLeader ({ servers, drive }: LeaderKills): Promise<numb
   const write = async (): Promise<void> => {
     while (!stopped) {
       try {
-        await driven.append()
+        await driven.append(RECORD)
         ackedMs.push(performance.now())
       } catch {
         // retried until it is acknowledged: the benchmark measures this time
@@ -62,7 +63,7 @@ export async function killLeader ({ servers, drive }: LeaderKills): Promise<numb
   } finally {
     stopped = true
     await writing
-    driven.close()
+    await driven.close()
   }
 }
 

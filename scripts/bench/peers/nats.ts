@@ -1,13 +1,20 @@
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { freePorts } from '../../../src/node/start/free-ports.js'
-import { NatsDrive } from './nats-drive.js'
-import { Nats } from './nats-wire.js'
+import { connectNats, createNatsStream, NATS_CLIENT_VERSION } from './nats-library.js'
 import { isInstalled, ServerProcess, versionOf } from './server-process.js'
-import type { NatsTarget } from './nats-wire.js'
+import type { Drive } from './leader-kills.js'
 import type { RunningSubject, Subject } from './subject.js'
 
 const COMMAND = 'nats-server'
+/** how long an append waits for its acknowledgement while the leader is killed, before it is repeated */
+const ANSWER = { timeout: 100 }
+
+/** What `nats-client.ts` connects to. */
+export interface NatsTarget {
+  /** by the servers' names */
+  readonly ports: Readonly<Record<string, number>>
+}
 
 export const nats: Subject = {
   name: 'NATS JetStream',
@@ -20,20 +27,31 @@ export const nats: Subject = {
     encrypted: 'no',
     verified: 'no; a checksum of each record on disk',
     client:
-      "a lean one of this suite, connected to the stream's leader: acknowledgements counted by one subscription; reads by an ordered push consumer with flow control, groups by a durable pull consumer whose records are acknowledged one by one"
+      "`@nats-io/jetstream`, connected to the stream's leader: `publish()` without waiting, reads by an ordered consumer, groups by a durable pull consumer whose records are acknowledged one by one"
   },
 
   async missing () {
-    return await isInstalled(COMMAND) ? undefined : 'apt-get install nats-server'
+    return await isInstalled(COMMAND) ? undefined : 'put nats-server 2.10 or later on the PATH'
   },
 
   async version () {
-    return versionOf(COMMAND, '--version')
+    return `${await versionOf(COMMAND, '--version')} with @nats-io/jetstream ${NATS_CLIENT_VERSION}`
   },
 
   async start (copies, folder): Promise<RunningSubject> {
     return await startNats(copies, folder, { command: COMMAND })
   }
+}
+
+export const syncingNats: Subject = {
+  ...nats,
+  name: 'NATS JetStream, syncing',
+  guarantees: {
+    ...nats.guarantees,
+    disk: '`sync_interval: always`: fsync after every write',
+    copies: 'R1 one, R3 by Raft; an acknowledgement waits for a majority to have it'
+  },
+  start: async (copies, folder) => await startNats(copies, folder, { command: COMMAND, syncs: true })
 }
 
 export interface NatsSettings {
@@ -105,27 +123,43 @@ export async function startNats (
   return {
     processes: servers.map(({ pid }, index) => ({ name: `server ${index + 1}`, pid })),
     target,
-    leaderKills: { servers, drive: async topic => NatsDrive.start(target, topic) },
+    leaderKills: { servers, drive: async topic => await driveNats(target, topic) },
     stop
   }
 }
 
 /** A cluster of JetStream needs some seconds until all know of all. */
 async function takesStreams (port: number, copies: number): Promise<boolean> {
-  const client = await Nats.connect(port)
-  try {
-    await client.ask('STREAM.CREATE.probe', {
-      name: 'probe',
-      subjects: ['probe'],
-      storage: 'file',
-      num_replicas: copies
-    })
-    await client.ask('STREAM.DELETE.probe', {})
-    return true
-  } catch {
-    // not yet: why is in its log, which is shown when it takes too long
-    return false
-  } finally {
-    client.close()
+  const session = await connectNats(port)
+  const isCreated = await createNatsStream(session, 'probe', copies).then(() => true, () => false)
+  await session.close()
+
+  return isCreated
+}
+
+/** Publishes at a server that stays. */
+async function driveNats (target: NatsTarget, topic: string): Promise<Drive> {
+  const ports = Object.values(target.ports)
+  let session = await connectNats(ports[0]!)
+  await createNatsStream(session, topic, ports.length)
+
+  return {
+    async leader () {
+      const { cluster } = await session.manager.streams.info(topic)
+      return Object.keys(target.ports).indexOf(cluster?.leader ?? '')
+    },
+    async avoid (index) {
+      const before = session
+      session = await connectNats(ports[(index + 1) % ports.length]!)
+      await before.close()
+    },
+    async append (record) {
+      await session.jetStream.publish(topic, record, ANSWER)
+    },
+    async isWhole () {
+      const { cluster: { replicas = [] } = {} } = await session.manager.streams.info(topic)
+      return replicas.filter(({ current, offline }) => current && offline !== true).length === ports.length - 1
+    },
+    close: async () => await session.close()
   }
 }

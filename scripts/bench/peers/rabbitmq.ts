@@ -1,17 +1,24 @@
-import { readdir, writeFile } from 'node:fs/promises'
+import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { freePorts } from '../../../src/node/start/free-ports.js'
-import { RabbitDrive } from './rabbitmq-drive.js'
-import { Command, map, Rabbit, string } from './rabbitmq-wire.js'
-import { isInstalled, ServerProcess } from './server-process.js'
-import type { RabbitMode, RabbitTarget } from './rabbitmq-wire.js'
+import { within } from './leader-kills.js'
+import { rabbitProducer } from './rabbitmq-client.js'
+import { connectRabbit, createRabbitStream, RABBIT_CLIENT } from './rabbitmq-library.js'
+import { isInstalled, ServerProcess, versionOf } from './server-process.js'
+import type { Producer } from '../load/connection.js'
+import type { Drive } from './leader-kills.js'
+import type { RabbitClient, RabbitPlace } from './rabbitmq-library.js'
 import type { RunningSubject, Subject } from './subject.js'
 
-/** Debian's package has its command in the path change the user; this is what that one runs */
-const SERVER = '/usr/lib/rabbitmq/bin/rabbitmq-server'
-/** a folder in it has the version in its name; the commands that print it leave a process running */
-const LIBRARY = '/usr/lib/rabbitmq/lib'
+const SERVER = 'rabbitmq-server'
+/** how long an append waits for its acknowledgement while the leader is killed, before it is repeated */
+const ANSWER_MS = 100
 const PLUGINS = '[rabbitmq_stream].\n'
+
+/** What `rabbitmq-client.ts` connects to. */
+export interface RabbitTarget {
+  readonly ports: readonly number[]
+}
 
 interface Ports {
   readonly stream: readonly number[]
@@ -24,29 +31,20 @@ export const rabbitmq: Subject = {
   name: 'RabbitMQ streams',
   copies: [1, 3],
   client: new URL('rabbitmq-client.js', import.meta.url).href,
-  modes: [
-    { suffix: '', options: { subEntry: 1 } satisfies RabbitMode },
-    { suffix: ', sub-entries of 100', options: { subEntry: 100 } satisfies RabbitMode, loads: ['append', 'read'] }
-  ],
   guarantees: {
     disk: 'no fsync, before an acknowledgement or after',
-    copies:
-      'by its own log replication; an acknowledgement waits for a majority to have written it to its files. Sub-entries give up deduplication and acknowledgement of single records',
+    copies: 'by its own log replication; an acknowledgement waits for a majority to have written it to its files',
     encrypted: 'no',
     verified: 'no; a checksum of each chunk on disk',
-    client:
-      "a lean one of this suite, connected to the stream's leader: publishes and confirmations in as large frames as there are records for; also with sub-entries, which pack 100 records into one entry"
+    client: "`rabbitmq-stream-js-client`: `send()` without waiting, at the stream's leader; reads from a replica with 10 chunks in flight, which doesn't keep the order; TCP_NODELAY is turned on"
   },
 
   async missing () {
-    return await isInstalled(SERVER) ? undefined : 'apt-get install --no-install-recommends rabbitmq-server'
+    return await isInstalled(SERVER) ? undefined : 'put rabbitmq-server 4 or later, and its Erlang, on the PATH'
   },
 
   async version () {
-    const names = await readdir(LIBRARY)
-
-    return names.map(name => /^rabbitmq_server-(.+)$/.exec(name)?.[1]).find(version => version != null) ??
-      'of an unknown version'
+    return `${await versionOf('rabbitmqctl', 'version')} with ${RABBIT_CLIENT.name} ${RABBIT_CLIENT.version}`
   },
 
   async start (copies, folder): Promise<RunningSubject> {
@@ -84,7 +82,7 @@ export const rabbitmq: Subject = {
     return {
       processes: servers.map(({ pid }, index) => ({ name: `server ${index + 1}`, pid })),
       target,
-      leaderKills: { servers, drive: async topic => RabbitDrive.start(ports.stream, topic) },
+      leaderKills: { servers, drive: async topic => await driveRabbit(ports.stream, topic) },
       stop
     }
   }
@@ -130,18 +128,44 @@ async function startServer (
 }
 
 async function takesStreams (port: number, copies: number): Promise<boolean> {
-  let rabbit: Rabbit | undefined
+  const client = await connectRabbit(port)
   try {
-    rabbit = await Rabbit.connect(port)
-    if (await rabbit.place('probe') == null) {
-      await rabbit.ask(Command.create, string('probe'), map({ 'initial-cluster-size': String(copies) }))
-    }
-    const place = await rabbit.place('probe')
-    return place != null && place.replicas === copies - 1
+    await createRabbitStream(client, 'probe', copies)
+    return (await placeOf(client, 'probe')).replicas?.length === copies - 1
   } catch {
     // not yet: why is in its log, which is shown when it takes too long
     return false
   } finally {
-    rabbit?.close()
+    await client.close()
+  }
+}
+
+async function placeOf (client: RabbitClient, stream: string): Promise<RabbitPlace> {
+  return (await client.queryMetadata({ streams: [stream] }))[0]!
+}
+
+/** Publishes at the leader. The client doesn't follow a new leader, so after a failure it is connected again. */
+async function driveRabbit (ports: readonly number[], topic: string): Promise<Drive> {
+  let client = await connectRabbit(ports[0]!)
+  let producer: Producer | undefined
+  await createRabbitStream(client, topic, ports.length)
+
+  return {
+    leader: async () => ports.indexOf((await placeOf(client, topic)).leader!.port),
+    async avoid (index) {
+      client = await connectRabbit(ports[(index + 1) % ports.length]!)
+    },
+    async append (record) {
+      try {
+        producer ??= await within(ANSWER_MS, rabbitProducer(client, topic))
+        producer.write(record)
+        await within(ANSWER_MS, producer.flush())
+      } catch (err) {
+        producer = undefined
+        throw err
+      }
+    },
+    isWhole: async () => (await placeOf(client, topic)).replicas?.length === ports.length - 1,
+    close: async () => await client.close()
   }
 }

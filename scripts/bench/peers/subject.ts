@@ -39,7 +39,7 @@ export interface Subject {
   /** @default one, without a suffix */
   readonly modes?: readonly Mode[]
   readonly guarantees: Guarantees
-  /** undefined if it is installed; else the command that gets it */
+  /** undefined if it is installed; else how to get it */
   missing(): Promise<string | undefined>
   version(): Promise<string>
   /** Starts as many servers as there are copies, on free ports of loopback, with their data in `folder`. */

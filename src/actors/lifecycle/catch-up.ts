@@ -1,5 +1,6 @@
 import { retry } from '../../base/retry.js'
 import {
+  BlockKind,
   bytesEqual,
   follows,
   FRAME_BYTES_MAX,
@@ -19,18 +20,34 @@ import {
   UnknownSegmentError
 } from '../../base/errors.js'
 import { copyOf } from './copy-of.js'
+import { framesAfterCut } from '../../chain/log/seal-by-recovery.js'
+import { producersOf } from '../../protocols/open/producers.js'
+import { framesOfLog } from './read-log.js'
 import type { Clock } from '../../base/clock.js'
-import type { Certificate, Frame, Height } from '../../chain/index.js'
+import type { Certificate, Frame, Height, Signer, VerifySignature } from '../../chain/index.js'
 import type { CopyEvent } from '../../protocols/copy/service.js'
 import type { SegmentStore } from '../../storage/segment-store.js'
 import type { Logger } from '../../base/log.js'
 import type { ShardCatalog, ShardPeers } from '../ports.js'
+import type { SegmentOffers } from '../sealed/segment-offers.js'
+import type { SegmentOwner } from '../shard/segment-owner.js'
+import type { OpenShards } from './open-shards.js'
 
 /** bytes that are written between two syncs */
 const SYNC_EVERY_BYTES = 8 * 1024 * 1024
 const RETRY = { firstMs: 200, maxMs: 5_000 }
 
-export interface CatchUpOptions {
+export interface ShardCatchUpOptions {
+  readonly signer: Pick<Signer, 'peerId'>
+  readonly verify: VerifySignature
+  readonly peers: Pick<ShardPeers, 'cells'>
+  readonly offers: Pick<SegmentOffers, 'namesOf' | 'copy'>
+  readonly catalog: Pick<ShardCatalog, 'dueErasures' | 'lastRecoveryOf'>
+  readonly clock: Clock
+  readonly log: Logger
+}
+
+interface CatchUpOptions {
   readonly store: SegmentStore
   /** this shard's blocks below it are committed, so all shards have the same ones */
   readonly markedCommitEnd: Height
@@ -45,6 +62,99 @@ export interface CatchUpOptions {
   readonly signal: AbortSignal
 }
 
+/** Completes the shards that lack blocks when they learn that their segment is sealed. */
+export class ShardCatchUp {
+  readonly #options: ShardCatchUpOptions
+  readonly #shards: Pick<OpenShards, 'get'>
+  readonly #signal: AbortSignal
+
+  /** @param signal - aborts when the node stops */
+  constructor (options: ShardCatchUpOptions, shards: Pick<OpenShards, 'get'>, signal: AbortSignal) {
+    this.#options = options
+    this.#shards = shards
+    this.#signal = signal
+  }
+
+  /** Stops a shard's owner, and completes its file up to the seal. Resolves and throws as `bringToSeal` does. */
+  async run (owner: SegmentOwner, certificate: Certificate): Promise<boolean> {
+    const { peers, offers, catalog, clock, log, signer, verify } = this.#options
+    // a recovery may cut off control blocks that were committed
+    const markedCommitEnd = certificate.recovered === true
+      ? dataEndBelow(owner.store, owner.commitEnd)
+      : owner.commitEnd
+    await owner.stop()
+    const options: CatchUpOptions = {
+      store: owner.store,
+      markedCommitEnd,
+      certificate,
+      from: () => {
+        // a recovery may replace a seal that no node can complete: the shard then starts again
+        verify.checkSeal?.(certificate, owner.descriptor.number)
+        if (this.#shards.get(owner.segment) !== owner) {
+          throw new UnknownSegmentError(owner.segment) // it was retired, because the segment is archived
+        }
+        // if its shards have left, other members have it
+        const nodes = new Set([...owner.descriptor.shards, ...peers.cells()].map(({ peerId }) => peerId))
+
+        return [...[...nodes].filter(peer => peer !== signer.peerId), ...offers.namesOf(owner.stream)]
+      },
+      peers: offers,
+      catalog,
+      clock,
+      log,
+      signal: this.#signal
+    }
+
+    return await this.#completeRecovery(owner, options) || await bringToSeal(options)
+  }
+
+  /**
+   * Appends a recovery's frames, if this shard has all blocks below the cut. It may be their only copy, so it must not
+   * discard them in order to copy the segment. Returns false if it lacks some, and for any other seal.
+   *
+   * @throws {CommittedBlocksLostError} if it has committed data beyond the cut
+   */
+  async #completeRecovery (owner: SegmentOwner, { certificate, markedCommitEnd }: CatchUpOptions): Promise<boolean> {
+    const { store } = owner
+    const last = this.#options.catalog.lastRecoveryOf(owner.stream)
+    if (last == null || !bytesEqual(last.seal.certificate.hash, certificate.hash)) {
+      return false
+    }
+    if (markedCommitEnd > last.recovery.cut) {
+      throw new CommittedBlocksLostError(owner.segment, last.recovery.cut, markedCommitEnd)
+    }
+    await owner.ended()
+    const frames = await framesAfterCut(
+      { segment: store.header, producers: producersOf(owner.openProof), frames: framesOfLog(store) },
+      last.seal
+    )
+    if (frames == null) {
+      return false
+    }
+    store.cut(last.recovery.cut)
+    frames.forEach(frame => {
+      store.append(frame)
+    })
+    await store.sync()
+
+    return true
+  }
+}
+
+/** Returns the height after the last data block below `end`, or the segment's first height. */
+export function dataEndBelow (store: SegmentStore, end: Height): Height {
+  let height = end
+  for (
+    let last = store.frameAt(height - 1);
+    last != null && last.kind !== BlockKind.data;
+    last = store.frameAt(height - 1)
+  ) {
+    height = last.height
+  }
+
+  return height
+}
+
 /**
  * Completes a shard up to its segment's certified seal: discards blocks that were never committed, copies the missing
  * ones, and verifies every link up to the certificate's hash. Resolves with true once everything is on disk, with false
@@ -53,7 +163,7 @@ export interface CatchUpOptions {
  * @throws {StorageError} from this shard's own disk; {@link TrimmedError} if the segment was trimmed meanwhile; {@link
  * CommittedBlocksLostError} if the seal's history lacks blocks that are committed here
  */
-export async function bringToSeal (options: CatchUpOptions): Promise<boolean> {
+async function bringToSeal (options: CatchUpOptions): Promise<boolean> {
   const { certificate, from, clock, log, signal, store } = options
   if (from().length === 0) {
     throw new UnknownSegmentError(certificate.segment)

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { OPENING_MAX } from '../../src/client/core-client.js'
+import { OPENING_MAX } from '../../src/client/stream-handles.js'
 import { ManualClock } from '../manual-clock.js'
 import { setup } from './support.js'
 

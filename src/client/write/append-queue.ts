@@ -7,10 +7,8 @@
  * sent to another, unless the session is abandoned. Outcomes are reported in the same order. The queue modifies a
  * frame's memory only after its acknowledgement, and never memory that an abandoned session may still send.
  *
- * A master remembers a limited number of producers, and rejects the frames of a producer that it has forgotten. The
- * queue then introduces the producer again, by sending its next block alone, under the same name and sequence. That is
- * only safe if the block can't have been written before. For any other block, the master searches the stream for the
- * producer instead.
+ * A master rejects the frames of a producer that it has forgotten. `ProducerHistory` decides whether the queue may
+ * introduce the producer again.
  *
  * A recovery that has cut off the producer's acknowledged blocks causes the same rejection. So the queue checks for
  * such a recovery before it introduces the producer, and fails if there is one.
@@ -49,6 +47,7 @@ import { ResponseTimeout } from '../routing/response-timeout.js'
 import { SlowTransfers, TransferAwareClock } from '../../base/slow-transfers.js'
 import { formatCount } from '../../base/format-count.js'
 import { checkAckedTime } from '../authors/signing.js'
+import { ProducerHistory } from './producer-history.js'
 import type { BackoffOptions } from '../../base/backoff.js'
 import type { Clock } from '../../base/clock.js'
 import type { Height, PackOptions, Recovery, Sequence } from '../../chain/index.js'
@@ -59,31 +58,15 @@ import type { Router } from '../routing/router.js'
 import type { ReaderContext } from '../read/read-plan.js'
 import type { Sessions } from './sessions.js'
 import type { SpanAttributes } from '../../base/tracer.js'
+import type { ProducerHistoryOptions } from './producer-history.js'
 
-export interface AppendQueueOptions {
+export interface AppendQueueOptions extends ProducerHistoryOptions {
   /** time limit for a frame's acknowledgement, in ms, after which the queue gives up */
   readonly deadlineMs: number
   /** time limit for a session's next answer while frames are unacknowledged, in ms */
   readonly answerTimeoutMs: number
   readonly backoff: BackoffOptions
   readonly clock: Clock
-  /**
-   * Whether the queue continues after the master has forgotten the producer.
-   *
-   * - `always`: for a new producer name, whose blocks no earlier run of the program can have written.
-   * - `afterNewBlock`: for a reused name. The queue continues only if the master has already acknowledged a block that
-   *   wasn't a repeat.
-   *
-   * @default never: the error ends the queue
-   */
-  readonly resumes?: 'always' | 'afterNewBlock'
-  /**
-   * Set this together with `resumes: 'afterNewBlock'` if the caller knows of no acknowledged block under this producer
-   * name. The name then counts as new if the master finds no block of the producer, even though the master can't search
-   * the trimmed part of the stream.
-   * @default false
-   */
-  readonly mayBeNew?: boolean
   /**
    * Lets the first frame follow the producer's last block in this partition, whatever that block's sequence is. A
    * writer of several partitions needs this, because it doesn't know which of its earlier sequences each partition has.
@@ -175,12 +158,6 @@ interface Entry extends QueuedAppend, PendingAppend {
   reject(err: Error): void
 }
 
-/** An acknowledged block. */
-interface Written {
-  readonly height: Height
-  readonly sequence: Sequence
-}
-
 interface Link {
   readonly master: Master
   readonly session: AppendSession
@@ -226,20 +203,10 @@ export class AppendQueue {
   readonly #closing = new AbortController()
   readonly #watch: ResponseTimeout
   readonly #verifier: AckVerifier
+  readonly #history: ProducerHistory
   #entries: Entry[] = []
   #link: Link | undefined
   #connecting = false
-  /**
-   * true once a block was acknowledged that wasn't a repeat, which means that no earlier writer with this name had
-   * written it. All later blocks are then new as well
-   */
-  #hasNewBlock = false
-  #last: Written | undefined
-  /**
-   * `height` is that of the producer's first block since the producer was last introduced to a master that didn't know
-   * it. `before` is the producer's last block before that introduction
-   */
-  #introduced: { readonly height: Height, readonly before: Written } | undefined
   #failure: Error | undefined
 
   constructor (context: AppendContext, producerName: string, options: AppendQueueOptions, onSettled: () => void) {
@@ -250,6 +217,7 @@ export class AppendQueue {
     this.#watch = new ResponseTimeout(options.clock)
     this.#attempts = new Attempts(options)
     this.#verifier = new AckVerifier(context)
+    this.#history = new ProducerHistory(options)
   }
 
   /** the error that ended the queue: it accepts no more frames */
@@ -467,7 +435,7 @@ export class AppendQueue {
       stream,
       frame: own,
       follows,
-      mayBeFrom: this.#mayRepeatEarlierRun(entry) ? 0 : entry.mayBeFrom,
+      mayBeFrom: this.#history.mayRepeatEarlierRun(entry) ? 0 : entry.mayBeFrom,
       ack,
       ackTimeoutMs,
       timeoutMs: Math.min(DELAY_MS_MAX, Math.max(1, Math.ceil(entry.leftMs()))),
@@ -561,16 +529,12 @@ export class AppendQueue {
 
     if (!entry.settled) {
       this.#attempts.succeeded()
-      this.#hasNewBlock ||= ack.isRepeat !== true
-      if (this.#introduced == null || entry.introduces) {
-        this.#introduced = { height: ack.height, before: this.#last ?? { height: -1, sequence: entry.follows } }
-      }
+      this.#history.acknowledged(entry, ack)
       entry.introduces = false
       this.#context.metadata.nodeHealth.answered(link.master.peer.peerId)
       try {
         const isWhole = this.#place(entry, ack, link.master.peer.peerId)
-        const { height, count, lastSequence: sequence } = entry.parts.at(-1)!
-        this.#last = sequence > (this.#last?.sequence ?? 0) ? { height: height + count - 1, sequence } : this.#last
+        this.#history.placed(entry.parts.at(-1)!)
         if (isWhole) {
           this.#settle(entry, () => {
             if (entry.missing == null) {
@@ -647,7 +611,7 @@ export class AppendQueue {
         this.#settle(entry, () => {
           entry.reject(err as Error)
         })
-      } else if (err instanceof SequenceGapError && this.#options.continues === true && this.#last == null) {
+      } else if (err instanceof SequenceGapError && this.#options.continues === true && this.#history.last == null) {
         entry.follows = err.expected - 1
         link.isResending = true
       } else if (err instanceof ProducerForgottenError || err instanceof SequenceGapError) {
@@ -668,7 +632,7 @@ export class AppendQueue {
    */
   async #onOutOfSequence (link: Link, entry: Entry, err: ProducerForgottenError | SequenceGapError): Promise<void> {
     const { recoveries } = this.#context
-    const last = this.#last
+    const { last } = this.#history
     link.isResending = true
     link.inFlight++
     try {
@@ -676,9 +640,9 @@ export class AppendQueue {
         ? undefined
         : recoveryThatLost(await recoveries(this.#closing.signal), last.height)
       if (lost != null) {
-        const sequence = err instanceof SequenceGapError ? err.expected - 1 : this.#sequenceBelow(lost.cut)
+        const sequence = err instanceof SequenceGapError ? err.expected - 1 : this.#history.sequenceBelow(lost.cut)
         this.fail(new LostBlocksError(lost.stream, lost.id, lost.cut, lost.resumeAt, undefined, sequence))
-      } else if (err instanceof ProducerForgottenError && this.#mayIntroduce(entry)) {
+      } else if (err instanceof ProducerForgottenError && this.#history.mayIntroduce(entry)) {
         entry.introduces = true
       } else {
         this.fail(err)
@@ -690,36 +654,6 @@ export class AppendQueue {
       link.inFlight--
       this.#afterAnswer(link)
     }
-  }
-
-  /**
-   * Returns the producer's last sequence that has survived a recovery's cut. The queue doesn't remember the height of
-   * every block. So it only knows that sequence if the cut has removed exactly the blocks since the producer was last
-   * introduced to a master, and otherwise returns undefined.
-   */
-  #sequenceBelow (cut: Height): Sequence | undefined {
-    const { height, before } = this.#introduced!
-
-    return before.height < cut && cut <= height ? before.sequence : undefined
-  }
-
-  /**
-   * Returns true if the frame's first block may introduce the producer to a master that has forgotten it. That is only
-   * safe if the block can't have been written before.
-   */
-  #mayIntroduce ({ mayBeWritten, introduces }: Entry): boolean {
-    const { resumes, mayBeNew } = this.#options
-    if (mayBeNew === true && this.#last == null) {
-      // The master still searches for the attempts of this run, because the next request has their `mayBeFrom`.
-      return !introduces
-    }
-
-    return !mayBeWritten && (resumes === 'always' || (resumes === 'afterNewBlock' && this.#hasNewBlock))
-  }
-
-  /** Returns true if an earlier writer with this producer name may have written the frame, anywhere in the stream. */
-  #mayRepeatEarlierRun ({ introduces }: Entry): boolean {
-    return this.#options.resumes === 'afterNewBlock' && !this.#hasNewBlock && !introduces
   }
 
   #onTrouble (link: Link, err: unknown): void {

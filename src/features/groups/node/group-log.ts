@@ -8,6 +8,7 @@ import { snapshotOf } from '../rules/snapshot.js'
 import type { Clock } from '../../../base/clock.js'
 import type { Height, StreamId, Timestamp } from '../../../chain/index.js'
 import type { GroupAnswer, GroupCommand } from '../rules/types.js'
+import type { StreamsOfCluster } from '../../../client/partition.js'
 
 /**
  * A snapshot is written after this many bytes of commands. If the previous snapshot was larger than that, the next one
@@ -25,6 +26,8 @@ const COMMANDS_MAX = 8_192
  */
 const RUN_BYTES_MAX = 18
 const COMMANDS_BYTES_MAX = 512 * 1024
+/** time limit for reading a group's state from its stream, in ms */
+export const GROUP_READ_TIMEOUT_MS = 10_000
 
 /** A group's own stream. Appends are conditional on the last block, so at most one coordinator can make progress. */
 export interface GroupLog {
@@ -137,6 +140,17 @@ export function stateOf ({ start, decided }: GroupHistory, clock: Pick<Clock, 'n
   }
 
   return state
+}
+
+/** Reads a group's state from its stream, without coordinating it. */
+export async function readGroupState (
+  { client, clock }: { readonly client: Pick<StreamsOfCluster, 'openPartition'>, readonly clock: Clock },
+  stream: StreamId,
+  signal: AbortSignal
+): Promise<GroupState> {
+  const group = await client.openPartition(stream, { signal })
+
+  return stateOf(await readHistory(logOf(group), stream, signal), clock)
 }
 
 function isStart ({ type }: GroupCommand): boolean {

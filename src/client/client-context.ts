@@ -3,6 +3,7 @@ import type { ResolvedClientOptions } from './options.js'
 import type { NodeConnector } from './ports.js'
 import type { ProvenSegments } from './read/proven-segments.js'
 import type { MajorityVotes } from './routing/majority-votes.js'
+import type { MasterFinder } from './routing/master-finder.js'
 import type { MetadataCache } from './routing/metadata-cache.js'
 import type { Router } from './routing/router.js'
 
@@ -10,6 +11,7 @@ import type { Router } from './routing/router.js'
 export interface ClientContext {
   readonly connector: NodeConnector
   readonly metadata: MetadataCache
+  readonly masters: MasterFinder
   readonly router: Router
   readonly proven: ProvenSegments
   readonly votes: MajorityVotes

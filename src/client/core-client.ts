@@ -21,6 +21,7 @@ import { Calls } from './calls.js'
 import { closeLimit } from './closing.js'
 import { ConfirmedNames } from './routing/confirmed-names.js'
 import { MajorityVotes } from './routing/majority-votes.js'
+import { MasterFinder } from './routing/master-finder.js'
 import { MetadataCache } from './routing/metadata-cache.js'
 import { Router } from './routing/router.js'
 import { CALL_OPTIONS, RECOVER_OPTIONS, REMOVE_OPTIONS, resolveOptions, SCRUB_OPTIONS } from './options.js'
@@ -88,10 +89,11 @@ export class CoreClient<S extends CoreStream = CoreStream> {
   constructor (connector: NodeConnector, clientOptions: ClientOptions, internal?: InternalOptions) {
     const options = resolveOptions(clientOptions, connector.asksOnce, internal)
     const metadata = new MetadataCache(connector, options)
-    const router = new Router(metadata, options)
+    const masters = new MasterFinder(connector, metadata, options)
+    const router = new Router(metadata, masters, options)
     const proven = new ProvenSegments({ connector, metadata, router, options })
     const votes = new MajorityVotes(connector, metadata.nodeHealth, options)
-    const context = { connector, metadata, router, proven, votes, calls: new Calls(), options }
+    const context = { connector, metadata, masters, router, proven, votes, calls: new Calls(), options }
     this.#context = context
     this.#sessions = new Sessions(connector, router, metadata.nodeHealth, options.clock)
     this.#reports = new NodeReports(context)

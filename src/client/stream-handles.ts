@@ -143,6 +143,7 @@ export class StreamHandles<S extends CoreStream> {
     for (const id of (known && this.#wholes.get(known))?.parts.all.map(({ id }) => id) ?? [stream]) {
       this.#partitions.delete(id)
       this.#context.metadata.forget(id)
+      this.#context.masters.forget(id)
       this.#context.proven.forget(id)
     }
   }

@@ -8,6 +8,7 @@ import {
 } from '../../src/base/errors.js'
 import { resolveOptions } from '../../src/client/options.js'
 import { Attempts, isRetryable, retryAfterOf } from '../../src/client/routing/attempts.js'
+import { MasterFinder } from '../../src/client/routing/master-finder.js'
 import { MetadataCache } from '../../src/client/routing/metadata-cache.js'
 import { Router } from '../../src/client/routing/router.js'
 import { ManualClock } from '../manual-clock.js'
@@ -21,7 +22,9 @@ describe("a client's router", () => {
   const [first, second, third] = cluster.peers
   const router = (): Router => {
     const options = resolveOptions({ peers: cluster.peers, clock, backoff: { firstMs: 100, maxMs: 100 } })
-    return new Router(new MetadataCache(new FakeConnector(cluster), options), options)
+    const connector = new FakeConnector(cluster)
+    const metadata = new MetadataCache(connector, options)
+    return new Router(metadata, new MasterFinder(connector, metadata, options), options)
   }
 
   it("asks the next node if one fails, and reports each node's error if all do", async () => {
@@ -48,10 +51,11 @@ describe("a client's router", () => {
 
   it('asks the next node after half of the deadline if one keeps reporting overload', async () => {
     const options = resolveOptions({ peers: cluster.peers, clock, deadlineMs: 30_000 })
-    const metadata = new MetadataCache(new FakeConnector(cluster), options)
+    const connector = new FakeConnector(cluster)
+    const metadata = new MetadataCache(connector, options)
     const [liar, beganMs] = [metadata.peers[0]!.peerId, clock.nowMs()]
     const stop = clock.every(250, () => metadata.nodeHealth.overloaded(liar))
-    const call = new Router(metadata, options).call(
+    const call = new Router(metadata, new MasterFinder(connector, metadata, options), options).call(
       { anyNodeTo: 'answer' },
       async ({ peerId }) => peerId === liar ? await new Promise<number>(() => {}) : clock.nowMs() - beganMs,
       { signal }
@@ -63,7 +67,7 @@ describe("a client's router", () => {
   it("follows redirects to a stream's master without a pause, unless nodes redirect to each other", async () => {
     const stream = 'a stream'
     const atMs: number[] = []
-    const metadata = {
+    const masters = {
       at: first!,
       async master () {
         return { peer: this.at, number: 0, epoch: 1 }
@@ -71,7 +75,9 @@ describe("a client's router", () => {
       redirect () {
         this.at = this.at === first ? second! : first!
         return true
-      },
+      }
+    }
+    const metadata = {
       unavailable: (stream: string, failures: Iterable<readonly [string, unknown]>) =>
         new StreamUnavailableError(stream, [...failures].map(([peerId]) => peerId)),
       nodeHealth: {
@@ -84,7 +90,7 @@ describe("a client's router", () => {
       }
     }
     const options = resolveOptions({ peers: cluster.peers, clock, backoff: { firstMs: 100, maxMs: 100 } })
-    const call = new Router(metadata as never, options).call({ master: stream }, async () => {
+    const call = new Router(metadata as never, masters as never, options).call({ master: stream }, async () => {
       atMs.push(clock.nowMs())
       throw new NotMasterError(stream, 'another', [])
     }, { signal })

@@ -12,7 +12,7 @@ import { named, reportBadCopy } from './report-bad-copy.js'
 import { OPENING_MS, ZoneRoute } from './zone-route.js'
 import type { SegmentId, Shard } from '../../chain/index.js'
 import type { PeerAddresses } from '../../protocols/directory/service.js'
-import type { Master } from '../routing/metadata-cache.js'
+import type { Master } from '../routing/master.js'
 import type { ReadConsistency } from './read-consistency.js'
 import type { ReaderContext, ReadPlan } from './read-plan.js'
 
@@ -200,12 +200,12 @@ export class Failover {
   }
 
   async #findHolders ({ segment, shards }: Pick<WantedSegment, 'segment' | 'shards'>): Promise<void> {
-    const { connector, metadata, stream } = this.#context
+    const { connector, masters, metadata, stream } = this.#context
     let holderCount = 0
     try {
       const holders = await metadata.holders(stream, segment, shards, this.#signal, this.#copies.hasFailed)
       holderCount = holders.length
-      this.#master = this.#consistency.isAsked ? await metadata.master(stream, this.#signal) : undefined
+      this.#master = this.#consistency.isAsked ? await masters.master(stream, this.#signal) : undefined
       // A node's own client begins with its own copy anyway. Only a read that waits may have to return there.
       const isLocal = holders[0]?.zone != null && connector.isLocal(holders[0].peerId)
       this.route = this.#master == null && (!isLocal || this.#waitUntil === Infinity) ? this.#zoneRoute : undefined

@@ -169,7 +169,8 @@ export class Prover {
     if (signatures != null) {
       return { link: { genesisBytes, signatures, seals: await whole.#sealsBefore(newest, signal) } }
     }
-    metadata.forget(partitionOf) // A cached master would hide that partition 0 has been locked since.
+    metadata.forget(partitionOf)
+    this.#context.masters.forget(partitionOf) // A cached master would hide that partition 0 has been locked since.
     if (await whole.#masterIfOpen(signal) != null) {
       throw metadata.unavailable(partitionOf, failures)
     }
@@ -311,8 +312,8 @@ export class Prover {
 
   /** Returns the master of the stream's last segment; undefined if the stream is locked, which needs none. */
   async #masterIfOpen (signal: AbortSignal): Promise<PeerAddresses | undefined> {
-    const { metadata, stream } = this.#context
-    const master = await metadata.master(stream, signal).catch((err: unknown) => {
+    const { masters, stream } = this.#context
+    const master = await masters.master(stream, signal).catch((err: unknown) => {
       if (!(err instanceof StreamLockedError)) {
         throw err
       }

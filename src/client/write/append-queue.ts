@@ -53,7 +53,8 @@ import type { Clock } from '../../base/clock.js'
 import type { Height, PackOptions, Recovery, Sequence } from '../../chain/index.js'
 import type { AppendAck, AppendRequest, AppendSession } from '../../protocols/append/service.js'
 import type { Ack } from '../../chain/ack.js'
-import type { MetadataCache, Master } from '../routing/metadata-cache.js'
+import type { MetadataCache } from '../routing/metadata-cache.js'
+import type { Master } from '../routing/master.js'
 import type { Router } from '../routing/router.js'
 import type { ReaderContext } from '../read/read-plan.js'
 import type { Sessions } from './sessions.js'
@@ -711,14 +712,13 @@ export class AppendQueue {
     const [next] = this.#entries
     this.#watch.start(this.#options.answerTimeoutMs + (next?.ack === 'all' ? next.ackTimeoutMs : 0), {
       heardMs: () => next != null && next.leftMs() > 0 ? this.#progressMs(link) : -Infinity,
-      isReplaced: async () =>
-        this.#context.metadata.isReplaced(this.#context.stream, link.master, this.#closing.signal),
+      isReplaced: async () => this.#context.masters.isReplaced(this.#context.stream, link.master, this.#closing.signal),
       onSilent: why => {
         const { peerId } = link.master.peer
         if (this.#context.metadata.nodeHealth.isOverloaded(peerId) && next != null && next.leftMs() <= 0) {
           // The node is only overloaded, so the session stays open for other writers. But later writers look for the
           // master again, because the node may only pretend to be overloaded.
-          this.#context.metadata.suspect(this.#context.stream, link.master)
+          this.#context.masters.suspect(this.#context.stream, link.master)
           this.fail(this.#timedOut(new OverloadedError()))
         } else {
           this.#abandon(link, new DeadlineError(`${peerId} ${why}`))

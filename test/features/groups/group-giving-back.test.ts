@@ -27,15 +27,17 @@ const STREAM = `b${'a'.repeat(52)}`
 const PEER = { peerId: 'the coordinator', addresses: [] }
 
 function contextOf (clock: ManualClock, connector: Partial<CallsByName>): MemberOptions['context'] {
-  const metadata = { master: async () => ({ peer: PEER }), suspect: () => {}, nodeHealth: new NodeHealth(clock) }
+  const masters = { master: async () => ({ peer: PEER }), suspect: () => {} }
+  const metadata = { nodeHealth: new NodeHealth(clock) }
   const options = { clock, backoff: {}, requestTimeoutMs: 60_000, deadlineMs: 60_000 }
 
   return {
     stream: STREAM,
     connector: changedCalls(connector),
     metadata,
+    masters,
     options,
-    router: new Router(metadata as never, options as never)
+    router: new Router(metadata as never, masters as never, options as never)
   } as unknown as MemberOptions['context']
 }
 

@@ -26,9 +26,8 @@ function contextOf (
   connector: Partial<CallsByName>,
   { away, backoff = {} }: { readonly away?: Error, readonly backoff?: BackoffOptions } = {}
 ): MemberOptions['context'] {
+  const masters = { master: async () => ({ peer: { peerId: 'the coordinator', addresses: [] } }), suspect: () => {} }
   const metadata = {
-    master: async () => ({ peer: { peerId: 'the coordinator', addresses: [] } }),
-    suspect: () => {},
     unavailable: () => away,
     nodeHealth: new NodeHealth(clock)
   }
@@ -38,8 +37,9 @@ function contextOf (
     stream: STREAM,
     connector: changedCalls(connector),
     metadata,
+    masters,
     options,
-    router: new Router(metadata as never, options as never)
+    router: new Router(metadata as never, masters as never, options as never)
   } as unknown as MemberOptions['context']
 }
 

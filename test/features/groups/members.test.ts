@@ -141,9 +141,8 @@ describe('members of a group', () => {
         await coordinator.submit({ type: 'credit', session, blocks })
       }
     }
+    const masters = { master: async () => ({ peer: { peerId: 'the coordinator', addresses: [] } }), suspect: () => {} }
     const metadata = {
-      master: async () => ({ peer: { peerId: 'the coordinator', addresses: [] } }),
-      suspect: () => {},
       unavailable: () => new UnreachableError('the coordinator', 'it is away'),
       nodeHealth: new NodeHealth(clock)
     }
@@ -152,8 +151,9 @@ describe('members of a group', () => {
       stream: STREAM,
       connector: changedCalls(connector),
       metadata,
+      masters,
       options,
-      router: new Router(metadata as never, options as never)
+      router: new Router(metadata as never, masters as never, options as never)
     } as unknown as MemberOptions['context']
     const member = new Member({
       context,

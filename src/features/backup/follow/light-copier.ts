@@ -201,11 +201,11 @@ export class LightCopier extends RunCopier {
 
   /** The client would only give a stalled master up after a timeout, which is longer than a light run waits. */
   async #avoidSilentMaster (id: StreamId, signal: AbortSignal): Promise<void> {
-    const { metadata } = this.#options.client.context
+    const { masters } = this.#options.client.context
     const reports = this.firstReports!
-    const master = reports.hasMaster(id) ? await metadata.master(id, signal).catch(() => undefined) : undefined
+    const master = reports.hasMaster(id) ? await masters.master(id, signal).catch(() => undefined) : undefined
     if (master != null && !reports.hasAnswerOf(master.peer.peerId)) {
-      metadata.suspect(id, master, true)
+      masters.suspect(id, master, true)
     }
   }
 

@@ -10,7 +10,7 @@ import type { Run } from '../../../chain/heights.js'
 import type { GroupPause } from '../rules/types.js'
 import type { SubscriptionEvent, SubscriberMessage, SettledLease } from '../protocol/service.js'
 import type { ReaderContext } from '../../../client/read/read-plan.js'
-import type { Master } from '../../../client/routing/metadata-cache.js'
+import type { Master } from '../../../client/routing/master.js'
 import type { Delivery, Lease } from './delivery.js'
 import type { Part } from './leased-blocks.js'
 
@@ -183,7 +183,7 @@ export class CoordinatorLink {
   /** Sends a heartbeat with the member's credit: the number of unsettled blocks that it accepts. */
   async #heartbeat (signal: AbortSignal): Promise<void> {
     const { context, member } = this.#options
-    const { stream, connector, metadata, router, options: { requestTimeoutMs, clock } } = context
+    const { stream, connector, masters, router, options: { requestTimeoutMs, clock } } = context
     const askedMs = clock.nowMs()
     const late = (): Error =>
       new DeadlineError(`the coordinator of ${stream} did not respond within ${requestTimeoutMs} ms`)
@@ -195,7 +195,7 @@ export class CoordinatorLink {
         async () => await this.#postReport([])
       ) != null
     if (!isPosted) {
-      const { peer } = await metadata.master(stream, signal)
+      const { peer } = await masters.master(stream, signal)
       await router.ask(peer, async (peer, signal) => {
         await connector.dialer(GROUP).groupCredit(
           peer,

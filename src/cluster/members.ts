@@ -11,7 +11,7 @@ import {
   streamIdOf
 } from '../chain/index.js'
 import { InvalidArgumentError } from '../base/errors.js'
-import { ADDRESS_LENGTH_MAX, ADDRESSES_MAX } from './state/members.js'
+import { ADDRESS_LENGTH_MAX, ADDRESSES_MAX } from './state/members-state.js'
 import { CELLS_MAX } from '../base/members.js'
 import type { Member } from '../base/members.js'
 import type { Checkpoint, Genesis, Height, StreamId } from '../chain/index.js'

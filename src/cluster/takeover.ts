@@ -11,7 +11,7 @@ import type { WorkOutcome } from '../actors/runtime/keyed-job.js'
 import type { Clock } from '../base/clock.js'
 import type { Logger } from '../base/log.js'
 import type { CatalogActor } from './catalog.js'
-import type { MemberRecord } from './state/members.js'
+import type { MemberRecord } from './state/members-state.js'
 
 const LOOK_EVERY_MS = 500
 /** pauses between attempts, each of which lists the member's segments on every node */

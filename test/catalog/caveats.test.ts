@@ -1,7 +1,8 @@
 import { expect } from 'chai'
 import { partOf } from '../../src/cluster/state/catalog-state.js'
 import { caveatsOf } from '../../src/cluster/state/caveats.js'
-import { JOIN_SECRET, members } from '../../src/cluster/state/members.js'
+import { members } from '../../src/cluster/state/members.js'
+import { JOIN_SECRET } from '../../src/cluster/state/tickets.js'
 import { ALICE, apply, BOB, closedCatalog, grant, NODE, OPERATOR, revoke, signed, START, STRANGER } from './commands.js'
 
 describe('the caveats of a catalog', () => {

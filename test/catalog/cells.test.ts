@@ -12,7 +12,8 @@ import {
 } from '../../src/cluster/state/catalog-state.js'
 import { caveatsOf } from '../../src/cluster/state/caveats.js'
 import { clusterLevel } from '../../src/cluster/state/level.js'
-import { FORMER_CELLS_MAX, members } from '../../src/cluster/state/members.js'
+import { members } from '../../src/cluster/state/members.js'
+import { FORMER_CELLS_MAX } from '../../src/cluster/state/cells.js'
 import { failureOf } from '../cluster/eventually.js'
 import { peerIdOf, signerOf, verify } from '../simulation/node/keys.js'
 import {
@@ -30,7 +31,7 @@ import {
 } from './commands.js'
 import type { CatalogChange, CatalogCommand } from '../../src/chain/index.js'
 import type { CatalogState } from '../../src/cluster/state/catalog-state.js'
-import type { MemberRecord } from '../../src/cluster/state/members.js'
+import type { MemberRecord } from '../../src/cluster/state/members-state.js'
 
 const FIRST = peerIdOf(1)
 const SECOND = peerIdOf(2)

@@ -4,7 +4,8 @@ import { CatalogFullError, InvalidArgumentError, NodeNotFoundError, NotAllowedEr
 import { decodeState, encodeState, partOf } from '../../src/cluster/state/catalog-state.js'
 import { MemberList } from '../../src/cluster/member-list.js'
 import { MemberSync } from '../../src/cluster/membership.js'
-import { members, validTickets } from '../../src/cluster/state/members.js'
+import { members } from '../../src/cluster/state/members.js'
+import { validTickets } from '../../src/cluster/state/tickets.js'
 import { memoryLog } from '../actors/fixtures.js'
 import { ManualClock } from '../manual-clock.js'
 import {

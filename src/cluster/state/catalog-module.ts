@@ -1,5 +1,5 @@
 /**
- * A module of the catalog: one file in this folder with its own part of the state, its commands in
+ * A module of the catalog: a file in this folder with its own part of the state, its commands in
  * `chain/pb/catalog.proto`, and its entry in `MODULES` (`catalog-state.ts`). It may use the parts of the modules that
  * it imports, but no I/O: the same blocks produce the same state on every node.
  */

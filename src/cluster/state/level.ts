@@ -5,7 +5,8 @@
 import { InvalidArgumentError } from '../../base/errors.js'
 import { checkSupported, LEVEL_MAX, whyNotRaised } from '../../base/level.js'
 import { LevelRaised as PbLevelRaised } from '../../chain/pb/catalog.pb.js'
-import { checkOperator, members } from './members.js'
+import { members } from './members.js'
+import { checkOperator } from './members-state.js'
 import type { CatalogModule } from './catalog-module.js'
 
 export const clusterLevel: CatalogModule<{ level: number }> = {

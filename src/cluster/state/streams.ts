@@ -57,7 +57,8 @@ import {
   firstGroupName,
   mayFind
 } from './stream-checks.js'
-import { checkCellLimit, limitCells, members } from './members.js'
+import { members } from './members.js'
+import { checkCellLimit, limitCells } from './cells.js'
 import { STREAMS_MAX } from '../../chain/pb/options.pb.js'
 import type { Height, StreamId, Timestamp } from '../../chain/index.js'
 import type { Rule } from '../../access/rules.js'

@@ -1,6 +1,7 @@
 import { BusyError } from '../../base/errors.js'
 import { partOf } from '../../cluster/state/catalog-state.js'
-import { memberNamed, members as family } from '../../cluster/state/members.js'
+import { members as family } from '../../cluster/state/members.js'
+import { memberNamed } from '../../cluster/state/members-state.js'
 import { nodesOf } from '../../base/members.js'
 import type { Clock } from '../../base/clock.js'
 import type { CatalogActor } from '../../cluster/catalog.js'

@@ -9,7 +9,7 @@
 import { CELLS_MAX } from '../../base/members.js'
 import { callback, custom, objectWith, oneOf, text } from '../../base/options.js'
 import { isNodeName, isPeerId, NODE_NAME_WORDS, NODE_ZONE_BYTES_MAX, PEERS_MAX } from '../../chain/index.js'
-import { ADDRESSES_MAX } from '../../cluster/state/members.js'
+import { ADDRESSES_MAX } from '../../cluster/state/members-state.js'
 import { HTTP_ADDRESS_LENGTH_MAX } from '../../observe/http-address.js'
 import { choice, duration, notUndefined, repeated, section, single, size, toggle } from './option-kinds.js'
 import {

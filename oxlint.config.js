@@ -23,9 +23,13 @@ const denseForms = [
     message: 'Put an `if` around the loop, or give the list a name, instead of choosing the list in the loop header.'
   },
   {
-    selector:
-      'AwaitExpression > ConditionalExpression:matches([consequent.type="Identifier"][consequent.name="undefined"], [alternate.type="Identifier"][alternate.name="undefined"])',
-    message: 'Write `if (condition) { await call() }` instead of awaiting a call or undefined.'
+    selector: [
+      'AwaitExpression > ConditionalExpression',
+      'AwaitExpression > CallExpression > ConditionalExpression.callee',
+      'AwaitExpression > LogicalExpression[operator="&&"]'
+    ].join(', '),
+    message:
+      'Write `if (condition) { await call() }`, with an `else` if needed, instead of choosing inside the `await`.'
   },
   {
     selector: [

@@ -140,7 +140,11 @@ export async function connect (options: ConnectOptions = {}): Promise<Client> {
     }
     return client
   } catch (err) {
-    await (client == null ? host.stop() : client.close({ timeoutMs: 0 }))
+    if (client == null) {
+      await host.stop()
+    } else {
+      await client.close({ timeoutMs: 0 })
+    }
     throw err
   }
 }

@@ -144,7 +144,11 @@ export async function verifyProof (
     throw new InvalidProofError("it must have a recovery's seal if, and only if, a recovery key has signed the receipt")
   }
   const own = recoveryFrame == null ? undefined : { frameBytes: recoveryFrame, certificate: receipt }
-  await (own == null ? verifyCertificate(receipt, last.descriptor, verify) : verifySeal(last, own, verify))
+  if (own == null) {
+    await verifyCertificate(receipt, last.descriptor, verify)
+  } else {
+    await verifySeal(last, own, verify)
+  }
   const blocks = verifyAnchor(proof, proof, receipt, baseHeight)
 
   const linking = await confirmStream(stream, proof, verify)

@@ -262,7 +262,11 @@ async function checkRole (data: string, { cell }: ClusterNode, role: CellRole | 
  */
 async function noteLockHolder (log: Logger, folder: string, lockHolder?: LockHolder): Promise<void> {
   try {
-    await (lockHolder == null ? removeLockHolder(folder) : writeLockHolder(folder, lockHolder))
+    if (lockHolder == null) {
+      await removeLockHolder(folder)
+    } else {
+      await writeLockHolder(folder, lockHolder)
+    }
   } catch (err) {
     log('%s: could not record which process uses it: %s', folder, (err as Error).message)
   }

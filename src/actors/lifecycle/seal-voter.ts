@@ -116,7 +116,8 @@ export class SealVoter {
 
     return await withDeadline(clock, COLLECT_MS, { late: failure }, async signal => {
       const votes = await signatureMajority(shards, async ({ peerId, incarnation }) => {
-        const signature = await (peerId === signer.peerId ? this.vote(request) : peers.vote(peerId, request, signal))
+        const voting = peerId === signer.peerId ? this.vote(request) : peers.vote(peerId, request, signal)
+        const signature = await voting
         if (!await verify(peerId, voteBytes(segment, seal, incarnation), signature)) {
           throw new InvalidCertificateError('it has voted for something else')
         }

@@ -34,8 +34,15 @@ export class BackgroundWork {
   /** Adds work. If it fails, calls `again` after a pause, and after growing pauses as long as that fails. */
   addOrAgain (work: Promise<void>, again: () => Promise<void>): void {
     const { clock, log, signal } = this.#options
+    const attempt = async (number: number): Promise<void> => {
+      if (number === 1) {
+        await work
+      } else {
+        await again()
+      }
+    }
     this.add(
-      retry(async attempt => await (attempt === 1 ? work : again()), {
+      retry(attempt, {
         ...RETRY,
         clock,
         signal,

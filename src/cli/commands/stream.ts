@@ -79,7 +79,11 @@ export const command = defineCommand('stream', 'create, list, alter, trim, erase
         })
       },
       run: ({ all, removed }) => async ({ client, terminal, output }) => {
-        await (removed ? listRemoved(client, terminal, output) : listStreams(client, all, terminal, output))
+        if (removed) {
+          await listRemoved(client, terminal, output)
+        } else {
+          await listStreams(client, all, terminal, output)
+        }
       }
     }),
     defineCommand('info <stream>', 'show a stream, its settings and its segments', {

@@ -23,7 +23,11 @@ export async function eachLook (
     for (let count = 1; !signal.aborted && !stdout.destroyed; count++) {
       const seen = await look(signal)
       if (seen != null) {
-        await (output.isJson || looks === 1 ? output.result(seen.value, seen.text) : output.redraw(`${seen.text}\n`))
+        if (output.isJson || looks === 1) {
+          await output.result(seen.value, seen.text)
+        } else {
+          await output.redraw(`${seen.text}\n`)
+        }
       }
       if (count === looks) {
         return

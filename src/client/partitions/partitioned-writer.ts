@@ -305,7 +305,11 @@ export class StreamWriter<Data = BlockData> {
       }
     })
     try {
-      await (isFirst ? this.#closing : this.#closing.catch(() => {/* the first call reports it */}))
+      if (isFirst) {
+        await this.#closing
+      } else {
+        await this.#closing.catch(() => {/* the first call reports it */})
+      }
     } finally {
       stop()
       limit.release()

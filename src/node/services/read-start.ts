@@ -95,7 +95,10 @@ export class ReadStart {
     }
     if (header.descriptor.settings.erasable === true && this.#options.catchUpGate.pending() != null) {
       await this.#options.catchUpGate.passed()
-      return await (fresh ? this.#confirmed(segment, stream, reader) : this.#options.shards.readable(segment, reader))
+      if (fresh) {
+        return await this.#confirmed(segment, stream, reader)
+      }
+      return await this.#options.shards.readable(segment, reader)
     }
 
     return fresh ? await this.#confirmed(segment, stream, reader) : readable

@@ -127,9 +127,11 @@ export class StreamCreator {
     this.#checkRequest(draft)
     if (catalog.byName(settings.name) == null) {
       await this.#admit(draft)
-      await (count === 1 && assignments == null
-        ? this.#nameReserved(draft, kafkaConfigs)
-        : this.#nameAll(draftsOf(draft, 0, count), kafkaConfigs))
+      if (count === 1 && assignments == null) {
+        await this.#nameReserved(draft, kafkaConfigs)
+      } else {
+        await this.#nameAll(draftsOf(draft, 0, count), kafkaConfigs)
+      }
     }
 
     const whole = catalog.byName(settings.name)
@@ -217,7 +219,11 @@ export class StreamCreator {
     }
     // another node may create some of them at the same time
     for (let drafts = missing(); drafts.length > 0; drafts = missing()) {
-      await (all.length === 1 ? this.#nameReserved(drafts[0]!) : this.#nameAll(drafts))
+      if (all.length === 1) {
+        await this.#nameReserved(drafts[0]!)
+      } else {
+        await this.#nameAll(drafts)
+      }
     }
     await this.#open(all.flatMap(({ name }) => catalog.byName(name) ?? []))
   }
@@ -376,9 +382,13 @@ export class StreamCreator {
     const { settings, assignments } = drafts[0]!
     const capacity = firstCapacity(settings)
     const names = drafts.map(({ settings }) => settings.name)
-    const shards = await (assignments == null
-      ? placement.assignNew(names, { capacity, replication: settings.replication })
-      : placement.checkNew(settings.name, drafts.map(one => assignments.get(one.settings.partition ?? 0)!), capacity))
+    let shards
+    if (assignments == null) {
+      shards = await placement.assignNew(names, { capacity, replication: settings.replication })
+    } else {
+      const assigned = drafts.map(one => assignments.get(one.settings.partition ?? 0)!)
+      shards = await placement.checkNew(settings.name, assigned, capacity)
+    }
     const first = this.#genesis(drafts[0]!, shards[0]!)
     const geneses = drafts.map((draft, index) =>
       index === 0 ? first : this.#genesis(

@@ -100,9 +100,13 @@ class WireAppendSession implements AppendSession {
     const mine = (before ?? Promise.resolve())
       .then(async () => {
         while (!this.closed && (this.#window.bytes <= 0 || !this.#hasPlaceFor(pending))) {
-          await (this.#window.bytes <= 0 ? this.#window.opened() : new Promise<void>(resolve => {
-            this.#onLess.push(resolve)
-          }))
+          if (this.#window.bytes <= 0) {
+            await this.#window.opened()
+          } else {
+            await new Promise<void>(resolve => {
+              this.#onLess.push(resolve)
+            })
+          }
         }
         this.#send(request, pending)
       })

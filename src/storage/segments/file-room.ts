@@ -114,9 +114,11 @@ export class FileRoom {
       try {
         while (this.#writtenBytes < end && !this.#closed) {
           const piece = ZEROS.subarray(0, end - this.#writtenBytes)
-          await (this.#options.lazy
-            ? file.write([piece], this.#writtenBytes)
-            : file.writeDurably([piece], this.#writtenBytes))
+          if (this.#options.lazy) {
+            await file.write([piece], this.#writtenBytes)
+          } else {
+            await file.writeDurably([piece], this.#writtenBytes)
+          }
           this.#wrote(this.#writtenBytes + piece.length)
         }
       } finally {

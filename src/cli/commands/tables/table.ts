@@ -176,11 +176,12 @@ async function watch (table: Table, options: WatchOptions, { terminal, output }:
     for await (const change of changes) {
       const { type } = change
       position = changes.position
-      await ('block' in change
-        ? output.write(
-          output.isJson ? jsonLine(change.block, { type, position }) : formats[change.type](change.block, true)
-        )
-        : output.result({ type, position }, type))
+      if ('block' in change) {
+        const { block } = change
+        await output.write(output.isJson ? jsonLine(block, { type, position }) : formats[change.type](block, true))
+      } else {
+        await output.result({ type, position }, type)
+      }
       if (terminal.stdout.destroyed) {
         return
       }

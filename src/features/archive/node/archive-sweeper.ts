@@ -115,7 +115,11 @@ export class ArchiveSweeper extends KeyedJob<string> {
     if (clock.nowMs() >= this.#claimAtMs) {
       tasks.set('the claim', async () => {
         this.#claimAtMs = clock.nowMs() + CLAIM_EVERY_MS
-        await (isMaster() ? this.#claim.renew(this.signal) : this.#claim.check(this.signal))
+        if (isMaster()) {
+          await this.#claim.renew(this.signal)
+        } else {
+          await this.#claim.check(this.signal)
+        }
       })
     }
     if (isMaster()) {

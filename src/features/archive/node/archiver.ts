@@ -211,9 +211,11 @@ export class Archiver extends KeyedJob<StreamId> {
       await inParallel(numbers, SEGMENTS_MAX, async number => {
         const segment = await this.#objects.certified(stream, number)
         const isRecovered = number === catalog.lastRecoveryOf(stream)?.recovery.number
-        await (verifiable.includes(number) || hasMoved || isRecovered
-          ? this.#objects.settle(segment)
-          : this.#objects.ensureUploaded(segment))
+        if (verifiable.includes(number) || hasMoved || isRecovered) {
+          await this.#objects.settle(segment)
+        } else {
+          await this.#objects.ensureUploaded(segment)
+        }
         if (isRecovered) {
           // The seal of a recovery is uploaded immediately. Until it is, the older pages of seals in the archive lead
           // readers into the history that was cut off.

@@ -154,9 +154,12 @@ export class ArchiveCache {
     const damaged = new Map<string, ArchiveDamagedError>()
     try {
       while (true) {
-        const archived = this.#objects.get(name) ?? await (damaged.size === 0
-          ? this.#once(name, async () => await this.#open(sealed, reader, damaged))
-          : this.#open(sealed, reader, damaged))
+        let archived = this.#objects.get(name)
+        if (damaged.size === 0) {
+          archived ??= await this.#once(name, async () => await this.#open(sealed, reader, damaged))
+        } else {
+          archived ??= await this.#open(sealed, reader, damaged)
+        }
         try {
           return await use(archived)
         } catch (err) {

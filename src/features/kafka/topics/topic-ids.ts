@@ -52,8 +52,12 @@ export function withTopicIds (runtime: GrantsRuntime, handlers: Handlers): Handl
 
   return {
     ...handlers,
-    Produce: async (request, session) =>
-      await (session.version < IDS_FROM.Produce ? handlers.Produce : produceByIds)(request, session),
+    async Produce (request, session) {
+      if (session.version < IDS_FROM.Produce) {
+        return await handlers.Produce(request, session)
+      }
+      return await produceByIds(request, session)
+    },
     async OffsetCommit (request, session) {
       if (session.version < IDS_FROM.OffsetCommit) {
         return await handlers.OffsetCommit(request, session)

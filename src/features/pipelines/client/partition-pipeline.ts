@@ -406,7 +406,9 @@ class Run {
     /** false while a lane is being opened, so that an error of the target isn't retried as an error of the map */
     let isMapping = true
     const lane = await retry(async () => {
-      const routed = await (tries++ === 0 ? first : route)(block)
+      const routeBlock = tries === 0 ? first : route
+      tries++
+      const routed = await routeBlock(block)
       // After the run has ended, a result isn't written, because the last checkpoint wouldn't include it.
       signal.throwIfAborted()
       if (routed == null) {

@@ -177,9 +177,13 @@ export class TransactionCoordinator implements Coordinating {
       throw err
     } finally {
       const written = this.save()
-      await (written !== before ? written : this.#options.confirm().catch(() => {
-        throw new MasterReplacedError(this.stream)
-      }))
+      if (written !== before) {
+        await written
+      } else {
+        await this.#options.confirm().catch(() => {
+          throw new MasterReplacedError(this.stream)
+        })
+      }
     }
   }
 

@@ -295,7 +295,11 @@ export class KeyIndexer extends Job {
         next = frame.end
       }
       chunks.push(indexPairsOf(frames, descriptor, names))
-      await (this.#searchedMs.has(stream) ? nextTurn(clock) : clock.delay(PAUSE_MS, this.signal))
+      if (this.#searchedMs.has(stream)) {
+        await nextTurn(clock)
+      } else {
+        await clock.delay(PAUSE_MS, this.signal)
+      }
     }
 
     return chunks

@@ -19,7 +19,7 @@ const TOLD_TIMES = 2
  * time for anything else, and seems dead
  */
 const PACE_MS = 500
-/** how often the age of idle segments' announcements is checked within `putAgainMs` */
+/** The announcements of idle segments are checked for their age this many times within `putAgainMs`. */
 const AGE_CHECKS = 24
 
 /** A master's announcement of its stream's open segment. */
@@ -66,7 +66,7 @@ export interface AnnouncementTimes {
 
 type DirectoryMessage =
   | { readonly type: 'master', readonly owner: SegmentOwner }
-  // an open segment is announced with its stream's tail
+  // This is only for sealed segments. An open segment is announced with its stream's tail.
   | { readonly type: 'kept', readonly segment: SegmentId }
 
 /**

@@ -48,7 +48,10 @@ export interface ShardCatalog {
   removedAt(peer: string): Height | undefined
   /** returns true for a purged stream, whose shards must not be opened again */
   isPurged(stream: StreamId): boolean
-  /** returns true if the stream has returned from a backup, and a segment that begins at this height is from before */
+  /**
+   * returns true if the stream was purged and has returned from a backup, and a segment that begins at this height is
+   * older than that return
+   */
   isBeforeReturn(stream: StreamId, baseHeight: Height): boolean
   /** returns the number of partitions of the stream that this one is a partition of; 0 if it isn't known */
   partitionCount(stream: StreamId): number
@@ -69,7 +72,7 @@ export interface ShardCatalog {
   readonly level: number
   /** the keys that new segments name */
   readonly recoveryKeys: readonly string[]
-  /** height after the last block of the catalog that counts here */
+  /** the height after the last block of the catalog that this node has applied */
   readonly end: Height
   /**
    * Returns the heights of a stream whose data must be destroyed, ascending, as of `end`: nothing else may be.

@@ -88,12 +88,12 @@ export class ShardCatchUp {
       markedCommitEnd,
       certificate,
       from: () => {
-        // a recovery may replace a seal that no node can complete: the shard then starts again
+        // This throws if a recovery has replaced the seal, because no node could complete it. The shard then restarts.
         verify.checkSeal?.(certificate, owner.descriptor.number)
         if (this.#shards.get(owner.segment) !== owner) {
           throw new UnknownSegmentError(owner.segment) // it was retired, because the segment is archived
         }
-        // if its shards have left, other members have it
+        // All members are asked, because the segment's shards may have left the cluster.
         const nodes = new Set([...owner.descriptor.shards, ...peers.cells()].map(({ peerId }) => peerId))
 
         return [...[...nodes].filter(peer => peer !== signer.peerId), ...offers.namesOf(owner.stream)]
@@ -275,7 +275,8 @@ export async function copyFrames ({ store, certificate, peer, catalog, events }:
     for (const sent of receivedFrames(event.bytes, FRAME_BYTES_MAX)) {
       const bytes = withoutData(sent.bytes, due, isCompanion)
       const frame = bytes === sent.bytes ? sent : parseFrame(bytes)
-      frame.codec = sent.codec // but not its pack, which has the data that is left out
+      // The pack isn't taken over, because it may have the data that was left out.
+      frame.codec = sent.codec
       if (frame.hasErased && !isErasedIn(frame, due, isCompanion)) {
         throw isErasable
           ? new BusyError(`${peer} has erased data of segment ${segment} that isn't due here yet`)

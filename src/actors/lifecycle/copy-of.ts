@@ -100,7 +100,7 @@ export async function copiedHead (
 }
 
 export interface Pace {
-  /** of bytes, shared by all copies */
+  /** limits the bytes per second of all copies together */
   readonly limiter: RateLimiter
   readonly clock: Clock
   readonly signal: AbortSignal

@@ -14,7 +14,10 @@ export interface StreamNamedEvent {
   readonly stream: StreamId
   readonly genesis: Pick<Genesis, 'descriptor'>
   readonly genesisBytes: Uint8Array
-  /** it was purged, so its first segment has had blocks that no node remembers */
+  /**
+   * true if the stream was purged and has returned from a backup. Its first segment must not be opened again, because
+   * it has had blocks that no node remembers
+   */
   readonly hasReturned?: true
 }
 

@@ -5,7 +5,10 @@ import type { ShardPeers } from '../ports.js'
 import type { SegmentOwner } from '../shard/segment-owner.js'
 
 const OPEN_TIMEOUT_MS = 10_000
-/** Opens in progress to one node: it is probably still opening new shards, and more requests would only slow it down */
+/**
+ * the maximum number of Opens in progress to one node. A node with so many is probably still opening new shards, and
+ * more requests would only slow it down
+ */
 const SENDING_MAX = 16
 /** pauses before an Open is repeated to a shard that could not open */
 const RETRY = { firstMs: 100, maxMs: 5_000 }

@@ -6,7 +6,10 @@ import type { SegmentId } from '../../chain/index.js'
  * number of shards that are opened concurrently while the node waits for them: most of the time is spent on the disk
  */
 const AT_ONCE = 32
-/** the same while the node already serves requests, for the first seconds: finding the catalog's master has priority */
+/**
+ * For its first `BESIDE_MS` of serving requests, a node opens only this many shards concurrently, because finding the
+ * catalog's master has priority.
+ */
 const AT_ONCE_BESIDE = 4
 const BESIDE_MS = 3_000
 

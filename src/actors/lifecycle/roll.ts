@@ -26,7 +26,10 @@ const POLL_MS = 50
 const KNOWN_WAIT_MS = 1_000
 /** maximum wait of writers at a sealed segment's master until the next master has opened its shard, in ms */
 const WRITERS_WAIT_MS = 200
-/** how long a connected shard may take to accept the certificate, in ms; after that it has its own problem */
+/**
+ * how long a sealed segment's owner waits for a connected shard to accept the certificate, in ms. A shard that takes
+ * longer has to catch up later
+ */
 const PATIENCE_MS = 30_000
 /**
  * delay before a sealed segment's file is finished, per byte of it: the first appends to the next segment need the same
@@ -77,7 +80,7 @@ export class Roll {
     })
     await owner.settled()
     await waitUntilPropagated(owner, peers, clock, signal)
-    // not on all nodes at the same time
+    // The delay is partly random, so that the shards don't all finish their files at the same time.
     await clock.delay(owner.store.usedBytes * FINISH_DELAY_MS_PER_BYTE * (1 + clock.random()) / 2, signal)
     await owner.stop()
     await this.finish(owner, certificate)

@@ -81,7 +81,8 @@ export class ShardOpener {
       throw new StreamRemovedError(stream, 0)
     }
     if (catalog.isBeforeReturn(stream, descriptor.baseHeight)) {
-      events.emit('segment:missed', stream) // it can only be copied
+      // The segment is from before the stream's return from a backup, so it can only be copied.
+      events.emit('segment:missed', stream)
       return undefined
     }
     if (segments.isTrimmed(stream, descriptor.number)) {
@@ -91,7 +92,8 @@ export class ShardOpener {
       return undefined
     }
     if (!this.isHere(descriptor)) {
-      events.emit('segment:missed', stream) // it may have to hold the previous segment
+      // This node may have to store the previous segment, although it has no shard of this one.
+      events.emit('segment:missed', stream)
       throw new NotAdmittedError(`${signer.peerId} (${storage.incarnation})`, `the shards of segment ${segment}`)
     }
     if (segments.hasLater(stream, descriptor)) {
@@ -141,7 +143,7 @@ export class ShardOpener {
     }
     const entry: SegmentEntry = { stream, segment, number, descriptorBytes }
     if (descriptor.firstKept != null) {
-      // it may have reserved the disk space of the segments that it trims
+      // The segment's reservation may count on the disk space of the segments that it trims, so those go first.
       await segments.learn([entry])
       await trimmer.makeRoom()
     }

@@ -10,7 +10,7 @@ import type { SealHistory } from '../sealed/seal-history.js'
 import type { SegmentList } from '../sealed/segment-list.js'
 import type { SegmentOwner } from '../shard/segment-owner.js'
 
-/** fraction of a segment that a stream may use without charge for earlier segments when its settings change */
+/** When a change of settings ends a segment, this fraction of its capacity doesn't count against the quota. */
 const FREE_SHARE = 0.1
 
 /** A stream's newest segment, which is sealed if the stream is locked. */
@@ -98,7 +98,7 @@ export class StreamBytes {
   }
 }
 
-/** Returns the size of the stream's generation, unless keeping it from this segment on trims that. */
+/** Returns the size of the stream's compacted records, or 0 if keeping the segments from `from` on trims them. */
 function generationOf ({ descriptor: { firstKept, compacted } }: NewestShard, from: number): number {
   return from <= (firstKept?.number ?? 0) ? compacted?.bytes ?? 0 : 0
 }

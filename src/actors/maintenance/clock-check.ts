@@ -38,13 +38,16 @@ export class ClockCheck {
   readonly #apartMaxMs: number
   /** the machine's clock, with a `nowMicros` that most nodes agree with: see `#nowMicros` */
   readonly clock: Clock
-  /** until when this node's clock counts as correct, -1 if it is wrong; and its lead over the monotonic clock */
+  /**
+   * the result of the last comparison. This node's clock counts as correct until `untilMs`, which is -1 if the clock is
+   * wrong. `aheadMs` is how far it was ahead of the monotonic clock
+   */
   #last = { untilMs: 0, aheadMs: 0 }
   /** lead of the time that most nodes agree on over the monotonic clock; undefined before the first comparison */
   #agreedAheadMs: number | undefined
   #comparedAtMs = -Infinity
   #reportedAtMs = -Infinity
-  /** what the last caller of `compareIfUnknown` still waits for */
+  /** the comparison for which the last caller of `compareIfUnknown` still waits */
   #awaited: Promise<void> | undefined
   readonly #comparing = new SingleFlight(async () => {
     await this.compare()

@@ -14,9 +14,9 @@ import type { SegmentOwner } from '../shard/segment-owner.js'
 
 /** interval between checks, in ms */
 const LOOK_EVERY_MS = 5_000
-/** a run that has begun to seal continues down to this share of the budget */
+/** Once the indexes exceed their budget, segments are sealed until the indexes take only this share of it. */
 const AIM = 0.75
-/** an index of this size is worth a seal, once its segment has had no block for so many ms */
+/** A segment whose index has this size is sealed even within the budget, once it has had no block for `IDLE_MS`. */
 const LARGE_BYTES = 2 * 1024 * 1024
 const IDLE_MS = 60_000
 
@@ -50,7 +50,7 @@ export class IndexBudget extends Job {
 
     for (const owner of candidates) {
       if (!signal.aborted && (bytes > bytesMax || isIdle(owner))) {
-        // a segment that can't be sealed is no reason to seal smaller ones
+        // The bytes are subtracted even if the seal fails, so that smaller segments aren't sealed in this one's place.
         bytes -= bytesOf(owner)
         await this.#seal(owner)
       }

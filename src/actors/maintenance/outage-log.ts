@@ -12,9 +12,9 @@ import type { Shard, StreamId } from '../../chain/index.js'
 import type { ShardPeers } from '../ports.js'
 
 const LOOK_EVERY_MS = 5_000
-/** An election or a restart of a process takes less. */
+/** An outage is logged once it has lasted this long, in ms. An election or a restart of a process takes less. */
 const OUTAGE_MS = 10_000
-/** An outage that is this long needs a person, as the alert `CatenaryQuorumLost` has it. */
+/** An outage is logged as an error once it has lasted this long, in ms, like the alert `CatenaryQuorumLost`. */
 const LASTING_MS = 120_000
 /** maximum number of streams that a line names */
 const NAMED_MAX = 5

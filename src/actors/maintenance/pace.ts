@@ -3,7 +3,7 @@ import { RateLimiter } from '../../base/rate-limiter.js'
 import type { Clock } from '../../base/clock.js'
 import type { Storage } from '../../storage/segment-store.js'
 
-/** bytes that may follow one another without a pause, if the work before has taken that long */
+/** the most bytes that the work may handle without a pause, after it has been slower than its rate */
 const BURST_BYTES = 1024 * 1024
 /** after this time without a sync, no append is expected, in ms */
 const QUIET_MS = 50
@@ -32,7 +32,7 @@ export function paceBetweenAppends (
 
   return async bytes => {
     const partMs = clock.nowMs() - resumedMs
-    // no part takes that long: the work has paused, which it doesn't have to make up for
+    // If a part took that long, the work has paused. The schedule moves by that time, so the work needn't catch up.
     dueMs += partMs > SLACK_MS ? partMs : 0
     dueMs += SLOWDOWN_MAX * bytes / bytesPerSecond * 1000
     if (limiter.use('', bytes) < 0) {

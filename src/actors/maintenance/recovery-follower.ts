@@ -114,7 +114,7 @@ export class RecoveryFollower extends KeyedJob<StreamId> {
     const isOther = (own = seal.certificate): boolean => !bytesEqual(own.hash, seal.certificate.hash)
 
     if (lost.length > 0 || isOther(kept?.certificate) || isOther(certificate)) {
-      // nothing is given up for a seal that an operator has merely listed
+      // The catalog doesn't verify a recovery's seal, so it is verified before any data is deleted because of it.
       await verifySeal(await sealHistory.segment(stream, number, this.signal), seal, verify)
       const retired = lost.map(listed => listed.segment)
       if (isOther(certificate)) {

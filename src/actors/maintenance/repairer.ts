@@ -51,8 +51,8 @@ const COPIES_MAX = 2
  */
 const COPIES_PER_SECOND = 16
 /**
- * When a node leaves, copies wait until the open segments have moved away from it, because writers pause during a move,
- * and copies would prolong that: at most this long after the change, and this long after the last move, in ms
+ * When a node leaves, copies wait until the open segments have moved away from it. Writers pause during a move, and
+ * copies would prolong that. The wait ends `afterMs` after the last move, or `maxMs` after the members have changed.
  */
 const MOVES_FIRST = { maxMs: 3_000, afterMs: 400 }
 /** interval between checks of the list of segments, in ms, in addition to those after changes */
@@ -351,7 +351,8 @@ export class Repairer extends KeyedJob<SegmentId> {
           log('could not copy segment %s from %s: %e', listed.segment, peerId, err)
         }
         if (err instanceof TrimmedError) {
-          events.emit('segment:missed', listed.stream) // it counts as missing until a seal proves the trim
+          // One node's report isn't enough, so the segment counts as missing until a seal proves the trim.
+          events.emit('segment:missed', listed.stream)
         }
         failure = isOwn(failure) ? failure : err
       }
@@ -469,7 +470,7 @@ export class Repairer extends KeyedJob<SegmentId> {
     if (shards.isOpen(record.segment)) {
       throw new BusyError(`Segment ${record.segment} was opened meanwhile`)
     }
-    // first, and in this turn, so that a request to open the segment notices the copy
+    // The copy is recorded before any `await`, so that a request to open the segment notices it.
     sealedSegments.hold(record)
     await storage.quarantine(record.segment)
     await storage.putShard(record)

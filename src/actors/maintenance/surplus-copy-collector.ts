@@ -69,7 +69,7 @@ export class SurplusCopyCollector extends Job {
   protected async run (signal: AbortSignal): Promise<void> {
     const { heads, log } = this.#options
     for (const segment of this.#left) {
-      // a file that can't be removed must not keep the others
+      // The error is only logged, so that one file that can't be removed doesn't stop the removal of the others.
       await this.#remove(segment).catch((err: unknown) => {
         log('could not delete the files of surplus segment %s, will retry: %e', segment, err)
       })
@@ -144,7 +144,7 @@ export class SurplusCopyCollector extends Job {
         return
       }
       if (this.#isStated(segment, statements, there)) {
-        // in the same turn as the check
+        // Nothing may be awaited between that check and `drop`, or the statements could become outdated.
         invariant(this.#cannotReopen(listed), () => `segment ${segment} could be opened again after its deletion`)
         const stated = statements.countOthers(segment)
         const wanted = Math.max(1, segments.replicationOf(listed))

@@ -34,7 +34,10 @@ const LOOK_EVERY_MS = 60_000
 const LOOK_EVERY_MS_MIN = 50
 /** pause between two files, in ms */
 const PACE_MS = 50
-/** the first segment to keep, and those that become it while the open segment fills */
+/**
+ * how many archived segments `lookUp` remembers: the first one to keep now, and the next ones, which may become the
+ * first while the open segment fills
+ */
 const CANDIDATES = 4
 /** minimum and maximum pause between two early seals of a stream, in ms; it doubles each time */
 const EARLY_PAUSE_MIN_MS = 60_000
@@ -70,7 +73,7 @@ export class Trimmer extends Job {
   readonly #seen = new Map<StreamId, Array<{ readonly number: number, readonly atMs: number }>>()
   /** for each stream: the number before which the database only has the seals */
   readonly #forgotten = new Map<StreamId, number>()
-  /** for each open segment: the archived segments that its seal is likely to keep first, ascending */
+  /** for each open segment: the archived segments that may be the first one that its seal keeps, ascending */
   readonly #archived = new WeakMap<SegmentOwner, readonly ListedSegment[]>()
   readonly #removing = new PQueue({ concurrency: 1 })
   /** the masters of streams with a retention */
@@ -332,7 +335,7 @@ export class Trimmer extends Job {
     }
     const now = clock.nowMicros()
     const ageMicros = settings.retention!.ageMs * 1000
-    // other bounds than the age keep it anyway
+    // An early seal is useless if another bound of the retention, such as its size, keeps the expired blocks anyway.
     if (
       since > now - ageMicros || this.keptAfter(owner, SealReason.trimmed, settings, now + ageMicros) == null ||
       now < this.#earlySealAt(owner)
@@ -386,7 +389,7 @@ export class Trimmer extends Job {
           }
         }
         const own = removable.filter(record => record.stream === stream)
-        // the delay keeps nothing readable of these, and they would raise alerts meanwhile
+        // Damaged and incomplete copies are deleted without the delay. They serve no reader, and would raise alerts.
         for (const record of own.filter(({ state, isLastCopy }) => state !== 'sealed' && isLastCopy !== true)) {
           await this.removeNow(record)
         }
@@ -433,7 +436,7 @@ export class Trimmer extends Job {
       return
     }
     await sealHistory.fill(stream, number + 1, this.signal)
-    // A purge has deleted the stream's list if it is missing.
+    // The segment is no longer known as trimmed if a purge has deleted the stream's list meanwhile.
     invariant(
       segments.isTrimmed(stream, number) || !segments.has(stream),
       () => `no seal has trimmed segment ${segment}`
@@ -456,7 +459,7 @@ export function trimmedTo (
   present = firstKeptBy(descriptor, segment)
 ): SealChange['firstKept'] {
   if (kept == null || kept.number <= (present?.number ?? 0)) {
-    // a generation counts as the segment before its horizon
+    // The compacted records count as one more segment before the first kept one, so this trim removes only them.
     return kept != null && kept.number === present?.number && descriptor.compacted != null ? present : undefined
   }
 

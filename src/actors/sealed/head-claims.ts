@@ -42,9 +42,9 @@ export interface HeadClaimsOptions {
 interface Exchange {
   /** the streams whose claims that node hasn't got yet */
   readonly unsent: Set<StreamId>
-  /** true once that node has got the last of this node's first claims */
+  /** true once that node has got all the claims that this node had when the exchange began */
   hasToldAll: boolean
-  /** true once this node has got the last of that node's first claims */
+  /** true once this node has got all the claims that that node had when the exchange began */
   hasHeardAll: boolean
   /** the streams for which a claim of that node is kept */
   readonly claimed: Set<StreamId>
@@ -200,7 +200,10 @@ export class HeadClaims implements ClaimExchange {
     this.#changed.clear()
   }
 
-  /** Returns undefined if the genesis says it all, or if this node has no data of the stream and needn't prove it. */
+  /**
+   * Returns this node's claim for a stream. There is none while the stream is open in its first segment, which every
+   * node knows from the genesis, or if this node has no data of the stream.
+   */
   #claimOf (stream: StreamId): HeadClaim | undefined {
     const { self, heads, segments, sealedSegments, shards } = this.#options
     const head = segments.has(stream) ? heads.of(stream) : undefined

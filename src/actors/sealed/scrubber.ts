@@ -46,7 +46,7 @@ export interface ScrubCounts {
 }
 
 interface ScrubFindings {
-  /** 0 if the disk failed to read it */
+  /** 1, or 0 if the disk failed to read the segment */
   segments: number
   bytes: number
   damaged: number
@@ -57,7 +57,7 @@ export class Scrubber extends Job {
   readonly #options: ScrubberOptions
   readonly #periodMs: number
   readonly #reportedMs = new Map<SegmentId, number>()
-  /** time of the last complete verification by record: another copy has another record */
+  /** when each copy was last verified completely. The key is the copy's record, so a new copy has no entry */
   readonly #wholeMs = new WeakMap<HeldShard, number>()
   #run: ScrubCounts = { running: false, segments: 0, of: 0, bytes: 0, damaged: 0, indexesMade: 0 }
   #reports: Promise<void> = Promise.resolve()
@@ -230,7 +230,7 @@ export class Scrubber extends Job {
       if (end === certificate.end) {
         this.#wholeMs.set(record, clock.nowMs())
       } else if (!signal.aborted && sealedSegments.record(record.segment) === record) {
-        // `SealedSegments` closed its file meanwhile in favour of others: the early end may hide damage
+        // The verification ended early, because `SealedSegments` closed the file to open others. So it is repeated.
         return await this.#read(record, 0)
       }
     } catch (err) {

@@ -134,7 +134,8 @@ export class SealHistory {
   }
 
   /**
-   * Reads a certified seal from the end of its segment. Only that has it if the stream was locked, or has moved away.
+   * Reads a certified seal from the end of its segment. If the seal has locked the stream or moved it to other nodes,
+   * this node has it nowhere else.
    */
   async #sealIn (segment: SegmentId | undefined): Promise<CertifiedSeal | undefined> {
     const { shards, sealedSegments } = this.#options
@@ -271,7 +272,7 @@ export class SealHistory {
     )
   }
 
-  /** Like `find`, for the last kept segment with a property that all earlier ones have too. */
+  /** Returns the last kept segment for which `holds` is true. `holds` must be true for all segments before that one. */
   async findLast (stream: StreamId, holds: (segment: ListedSegment) => boolean): Promise<ListedSegment | undefined> {
     const { segments } = this.#options
     const [before, after] = segments.around(stream, holds)

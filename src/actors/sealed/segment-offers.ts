@@ -16,7 +16,7 @@ import type { ShardPeers } from '../ports.js'
 
 /** time after its last poll at which an offer ends, in ms */
 const OFFER_MS = 10_000
-/** how long a poll waits for a request, in ms: the client learns of the progress from its end */
+/** how long a poll waits for a request, in ms. It is short, because only the poll's answer shows the client progress */
 const POLL_MS = 100
 const OFFERS_MAX = 1024
 const OFFER_PREFIX = 'the offer '

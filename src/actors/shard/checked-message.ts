@@ -6,7 +6,7 @@ import type { InboundMessage, ShardIndex } from '../../replication/types.js'
 import type { CertificateVerifier } from '../ports.js'
 
 export interface CheckContext {
-  /** as `SegmentStore.rootBelow`: this shard has everything that it asks others to sign */
+  /** as `SegmentStore.rootBelow`. The signatures of other shards are checked against this shard's own root */
   readonly rootBelow?: (end: Height) => Uint8Array | undefined
   readonly stream: StreamId
   readonly segment: SegmentId
@@ -41,7 +41,8 @@ export function checkedMessage (
       message.frames.filter(isSeal).flatMap(frame => changingSealIn(frame, context) ?? [])
     )
     if (need != null && need.level > (context.catalog?.level ?? Infinity)) {
-      // the master sends it again. In the catalog, the frames before it may have the raise that this node lacks
+      // The seal needs a higher level than this node knows, so only the frames before it are taken. In the catalog,
+      // those may raise the level. The master sends the seal again.
       const frames = message.frames.slice(0, message.frames.findIndex(isSeal))
       return checkedMessage(from, { ...message, frames }, context)
     }

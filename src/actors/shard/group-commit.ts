@@ -19,12 +19,12 @@ import type { Histogram, Meter } from '../../base/meter.js'
 
 /** maximum delay of a sync with durability `interval`, in ms */
 const SYNC_INTERVAL_MS = 50
-/** with durability `interval`: maximum bytes that rounds may be ahead of the syncs; rounds wait for a slower disk */
+/** With durability `interval`, at most this many bytes are written but not synced. Further rounds wait for the disk. */
 const AHEAD_BYTES_MAX = 32 * 1024 * 1024
 /** how long a log must be fully synced before its record is marked clean, in ms: marking costs a database write */
 const CLEAN_AFTER_MS = 5_000
 
-/** What a round has achieved for everything up to its `writeId`. */
+/** Whether the data up to a `writeId` is on the disk (`synced`), or only passed to the operating system (`written`). */
 export type Made = 'synced' | 'written'
 
 export interface GroupCommitOptions {
@@ -221,7 +221,7 @@ export class GroupCommit {
     this.#syncSeconds.record((clock.nowMs() - startedMs) / 1000)
   }
 
-  /** Reports a result, and plans further syncs, unless it is stopped. */
+  /** Reports the result of a round or sync to the owner, and plans the next sync. It reports nothing after `stop`. */
   #told (made: Made, writeId: number, after: readonly Outbound[]): void {
     this.#wake()
     if (this.#stopped) {

@@ -86,7 +86,8 @@ export class ShardLiveness {
     }
     const there = this.reachableOthers()
 
-    // on an overloaded node, the pause before a repetition can be longer than the quiet time
+    // A master stays active while it awaits an answer. On an overloaded node, it may only repeat its request after the
+    // idle time that would quiesce it.
     const isWaiting = there.some(shard => awaits(this.#core, shard))
 
     return !isWaiting && there.length + 1 >= majority(this.#shard.descriptor.shards.length) ? there : undefined

@@ -7,9 +7,9 @@ import type { DialerOf, ServiceOf } from '../wire/calls.js'
 
 export const ADMIN = defineCalls('/catenary/admin/1', {
   between: 'anyone',
-  // three lists with the most peers of the longest kind, and a name
+  // The largest request has a stream's name and its three lists of permitted peers, each as long as possible.
   requestBytesMax: 128 * 1024,
-  // the longest list of streams with the longest names, or as many shards
+  // The largest answer is a full list of streams with the longest names, or a status with as many shards.
   answerBytesMax: 16 * 1024 * 1024,
   maxConcurrent: 32,
   request: AdminCall,
@@ -30,7 +30,8 @@ export const ADMIN = defineCalls('/catenary/admin/1', {
     right: 'alter',
     does: 'change',
     charge: 'changes',
-    // A DENY can take `alter` from a key that may still trim. Kafka's clients change the replication by reassigning.
+    // A change that needs `trim` needs `alter` too, because an ACL can deny `alter` alone. A new replication also needs
+    // `reassign`, which is how Kafka's clients change it.
     need: ({ stream, change }) => [
       { right: rightToChange(change), stream },
       { right: 'alter', stream },

@@ -2,7 +2,7 @@ import { areSameSettings } from '../../chain/index.js'
 import type { AdminChange, Descriptor, Settings } from '../../chain/index.js'
 import type { SettingsChange } from './service.js'
 
-/** The kind of change to which each setting belongs. The durability `interval` is an exception. */
+/** The kind of change to which each setting belongs. Setting the durability to `interval` is a kind of its own. */
 const CHANGE_OF_SETTING: Record<keyof SettingsChange, AdminChange> = {
   replication: 'replication',
   segmentBytes: 'tuning',

@@ -104,7 +104,7 @@ export function decodeAppendRequest (bytes: Uint8Array): ArrivedAppend {
     proof: pb.proof,
     partitions: pb.partitions,
     ...pb.timeoutMs == null ? {} : { timeoutMs: pb.timeoutMs },
-    // ignore an invalid one
+    // An invalid trace context is ignored, and doesn't fail the append.
     traceparent: isTraceparent(pb.traceparent) ? pb.traceparent : undefined
   }
   if (pb.hasIds === true) {

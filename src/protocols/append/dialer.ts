@@ -43,8 +43,12 @@ class WireAppendSession implements AppendSession {
   #forAllBytes = 0
   #onLess: Array<() => void> = []
   #nextId = 1
-  /** the time that the pending frames may still take at the minimum rate, and when some of it was last used */
+  /**
+   * how much longer reports of progress may extend the timeouts, in ms. Each frame adds the time that it would take on
+   * the slowest supported link
+   */
   #excusableMs = 0
+  /** when the node last reported progress, or when a frame was sent while none was pending */
   #progressMs = 0
 
   constructor (channel: Channel, peer: string) {
@@ -174,7 +178,10 @@ class WireAppendSession implements AppendSession {
     }
   }
 
-  /** Handles the node's report that bytes are moving. The size of the pending frames limits the extra time. */
+  /**
+   * Extends the timeouts, because the node has reported that a slow transfer makes progress. The size of the pending
+   * frames limits the extension.
+   */
   #noteProgress (): void {
     const { clock } = this.#channel
     const ms = Math.min(this.#excusableMs, clock.nowMs() - this.#progressMs)

@@ -27,7 +27,10 @@ import type { ClusterLevel } from '../../base/level.js'
 const STREAMS_MAX = 8
 /** maximum bytes being appended for one peer, over all its sessions: enough for 16 busy clients that share a key */
 export const PEER_IN_FLIGHT_BYTES_MAX = 32 * 1024 * 1024
-/** what each request counts besides its frame: small ones wait for admission, before any check of permissions */
+/**
+ * Each request counts against that limit with this many bytes besides its frame. Otherwise a peer without any
+ * permission could fill the memory with tiny requests that wait for their turn.
+ */
 const REQUEST_BYTES = 1024
 /** how long a peer over that limit should wait before it retries, in ms */
 const BUSY_MS = 50
@@ -85,7 +88,7 @@ class AppendServer {
   readonly #cluster: ClusterLevel
   readonly #lane: Lane | undefined
   #reportedMs = -Infinity
-  /** when progress was last reported, or the session has begun */
+  /** when progress was last reported to the client; before the first report, when the session began */
   #progressMs: number
 
   constructor (

@@ -37,7 +37,7 @@ export interface AppendRequest {
   readonly used?: { readonly bytes: number, readonly blocks: number }
   /** the Kafka client whose own quota applies too; only in this process */
   readonly client?: { readonly peer: string, readonly principal: string, readonly clientId: string }
-  /** it is part of a request that has begun within the peer's quota; only in this process */
+  /** true if the frame may exceed the peer's quota, because its request began within the quota; only in this process */
   readonly mayOverdraw?: boolean
   /** if the master doesn't know the producer, it may begin with any sequence; only in this process */
   readonly mayIntroduce?: boolean
@@ -73,7 +73,10 @@ export interface AppendRequest {
   readonly timeoutMs?: number
   /** include a receipt in the ack; with `quorum` and `all` */
   readonly proof?: boolean
-  /** the number of partitions by which the writer has chosen this one @default the caller chose it: any will do */
+  /**
+   * the number of partitions among which the writer has chosen this one. A stream that has more by now rejects new
+   * blocks @default the frame is accepted with any number of partitions
+   */
   readonly partitions?: number
   /** the trace span that the append belongs to, in W3C Trace Context format */
   readonly traceparent?: string
@@ -82,8 +85,8 @@ export interface AppendRequest {
 /** A frame in a stream: the given one, or the earlier one that has its first sequence. */
 export interface StoredFrame extends Pick<Frame, 'sequence' | 'lastSequence'> {
   /**
-   * undefined if the search has reached the trimmed part of the stream. The sequences are then those of the given frame
-   * that the producer has passed: they were written, unless it has left some out
+   * the frame's height; undefined if it is a repeat whose first write was trimmed. The sequences are then those of the
+   * given frame up to the producer's last one. They were written, unless the producer has skipped some
    */
   readonly height: Height | undefined
 }

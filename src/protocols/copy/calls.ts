@@ -12,7 +12,7 @@ import { CopyAnswer, CopyCredit, CopyRequest } from './copy.pb.js'
 import type { ServerStream } from '../wire/streaming-rpc.js'
 import type { CopyEvent } from './service.js'
 
-/** frames, or what the segment was opened with, which is at most as large as an Open */
+/** An answer has either frames, or the segment's descriptor and open proof, which fit into an Open request. */
 const ANSWER_BYTES_MAX = Math.max(LARGE_FRAME_BYTES_MAX, OPEN.requestBytesMax) + DESCRIPTOR_BYTES_MAX +
   CERTIFICATE_BYTES_MAX + 1024
 const FRAMES_FIELD = 14

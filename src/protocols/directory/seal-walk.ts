@@ -14,7 +14,7 @@ import type { SealsRequest } from './service.js'
 const PAGE_SEALS = 256
 /** number of seals that are processed before other work gets a turn; a whole page would delay it by 100 ms or more */
 export const SEALS_PER_TURN = 16
-/** if segments can't be skipped, this many seals are fetched instead of looking for a shorter skip */
+/** If a skip over at most this many segments fails, the walk fetches their seals instead of trying a shorter skip. */
 const WALKED_SEALS_MAX = 16
 /**
  * how long one walk may spend on skips that fail, in ms. Then it takes every seal: no signature proves that a skip is
@@ -91,7 +91,9 @@ export class SealWalk {
    * @throws {StreamUnavailableError} if none has; {@link UpgradeNeededError} if a certified one is too new
    */
   async next (from: KnownSegment, signal: AbortSignal, limit = PAGE_SEALS): Promise<CheckedSeal[]> {
-    /** from the verification, and so not just a peer's claim */
+    /**
+     * set if a certified seal needs a newer version. It comes from this side's own verification, so no peer can fake it
+     */
     let tooNew: UpgradeNeededError | undefined
 
     return await this.#anyOf(from.stream, signal, async (peerId, signal) => {
@@ -181,13 +183,14 @@ export class SealWalk {
       }
       const previous = { ...before, certificate: { ...before.certificate, signatures: [] } }
       const next = await this.#blaming(peerId, verifySkip(known, previous, seal, this.#options.verify))
-      // a peer may have sent true seals of other segments
+      // The seals may be valid, and still belong to other segments than the requested ones.
       const isAsked = sealed?.descriptor.number === number - 1
 
       return isAsked ? { step: { seals: [previous, seal], next } } : undefined
     }).catch((err: Error) => {
       if (err.cause instanceof UpgradeNeededError) {
-        return { step: undefined } // only a walk proves that
+        // A skip can't prove that a seal needs a newer version, so the caller has to verify every seal.
+        return { step: undefined }
       }
       throw err
     })

@@ -6,7 +6,7 @@ import type { DialerOf, ServiceOf } from '../wire/calls.js'
 export const OBSERVE = defineCalls('/catenary/observe/1', {
   between: 'anyone',
   requestBytesMax: 4096,
-  // a status of the largest size, and what is gone
+  // The largest answer has a status of 16 MiB, and the list of the segments that have left the status.
   answerBytesMax: 17 * 1024 * 1024,
   maxConcurrent: 16,
   request: ObserveCall,

@@ -6,7 +6,7 @@ import type { DialerOf, ServiceOf } from '../wire/calls.js'
 
 export const RECOVER = defineCalls('/catenary/recover/1', {
   between: 'anyone',
-  // a part of a segment ends with the frame that exceeds half of a frame's maximum size
+  // An offered part of a segment ends once it exceeds half of `FRAME_BYTES_MAX`, and its last frame may be large.
   requestBytesMax: FRAME_BYTES_MAX + LARGE_FRAME_BYTES_MAX,
   // frames and an open proof
   answerBytesMax: 5 * FRAME_BYTES_MAX + LARGE_FRAME_BYTES_MAX,

@@ -17,7 +17,10 @@ export const listenerAddressField: FieldType<string, ListenerAddress> = {
 /** The id of a segment that many more messages will name, so that its two forms are worth remembering. */
 export type ActiveSegmentId = SegmentId
 
-/** when more ids are remembered, all are forgotten: finding the oldest would cost as much as converting one */
+/**
+ * the maximum number of remembered ids. At this limit all are forgotten, because tracking the oldest id would cost as
+ * much as converting an id again
+ */
 const ACTIVE_SEGMENTS_MAX = 16_384
 
 interface KnownId {

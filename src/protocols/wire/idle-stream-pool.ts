@@ -5,10 +5,10 @@ import type { Network } from './network.js'
 import type { PeerAddresses } from '../directory/service.js'
 
 /**
- * how long a stream may be idle before it is closed, up to twice as long: sooner than the answering node would close it
+ * An idle stream is closed after one to two times this interval, in ms. That is before the other node would close it.
  */
 const IDLE_MS = 2_000
-/** most idle streams per peer: under load, the next request takes each immediately */
+/** the maximum number of idle streams per peer and protocol, besides those that waiting requests are about to take */
 const RESTING_MAX = 3
 
 interface Resting {

@@ -145,7 +145,7 @@ function reasonOf (err: Error, { addresses }: PeerAddresses, protocol: string): 
       return `it does not serve ${protocol}`
   }
   const errors = err instanceof AggregateError ? err.errors as unknown[] : [err]
-  // the transport repeats the reason
+  // The transport puts "connection error" and the address before a reason that names both, so that is removed.
   const reasons = new Set(
     errors.map(error => (error instanceof Error ? error.message : String(error)).replace(/^connection error \S+: /, ''))
   )

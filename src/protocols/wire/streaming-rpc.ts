@@ -45,7 +45,7 @@ interface Answers<Request, Event> extends Use {
   readonly answerBytesMax: number
   /** most concurrent runs per connection */
   readonly maxConcurrent: number
-  /** as for the gate @default false */
+  /** true if a peer's streams of this protocol are counted separately from its other calls @default false */
   readonly hasOwnBudget?: boolean
   readonly encodeRequest: (request: Request) => Uint8Array
   /** @throws {ProtocolError}, which aborts the stream */
@@ -140,7 +140,7 @@ export async function serveStreaming<Request, Event, ClientMessage = never> (
     const cluster = gate.levelFor(definition.between)
     const window = new SendWindow(windowFor(definition, request))
     const stop = new AbortController()
-    // keeps the single listener at the signal for all waits of this run
+    // This listener lasts for the whole run, so `onAbort` needn't add and remove the signal's listener for each wait.
     onAbort(stop.signal, () => {
       window.end()
     })
@@ -229,7 +229,7 @@ function listenToCaller<Request, Event, ClientMessage> (
       window.grant(fitting(() => definition.decodeCredit(message)))
     } else if (hear == null) {
       earlyBytes += message.length
-      // until there is a listener, the caller has to wait
+      // Messages are kept until there is a listener, so the caller may only send a limited number of bytes before.
       if (earlyBytes > definition.requestBytesMax) {
         throw new ProtocolError(`${peer} sent more than ${definition.requestBytesMax} bytes before it was answered`)
       }
@@ -281,7 +281,7 @@ export async function* callStreaming<Request, Event, ClientMessage = never> (
   const window = new ReceiveWindow()
   const grantBytes = windowFor(definition, request) / 4
   let whole = false
-  // keeps the single listener at the signal between answers
+  // This empty listener keeps `onAbort` from adding and removing the signal's listener for each answer.
   const forget = onAbort(signal, () => {})
 
   try {
@@ -336,8 +336,8 @@ interface EarlyAnswer<Event> {
 }
 
 /**
- * Decodes an answer that has arrived before the one before it is used: decoding may start work in other threads. An
- * invalid one is decoded again in its turn.
+ * Decodes the next answer while the previous one is still in use, because decoding may start work in other threads.
+ * Returns undefined for an invalid answer, whose error is thrown when its turn comes.
  */
 function decodeEarly<Event> (
   { decodeAnswer }: Pick<Answers<never, Event>, 'decodeAnswer'>,

@@ -1,25 +1,28 @@
-/** Keeps how much growing totals have grown within the last hour, in a fixed amount of memory. */
+/** Keeps how much was added to each key within the last hour, in a fixed amount of memory. */
 import { SeriesHistory } from './series-history.js'
 import type { Series } from '../protocols/observe/service.js'
 import type { SeriesHistoryOptions } from './series-history.js'
 
 export class GrowthHistory {
   readonly #history: SeriesHistory
-  #totals: ReadonlyMap<string, number> = new Map()
+  /** what was added since the last interval that has been recorded */
+  #added = new Map<string, number>()
 
   constructor (options: Omit<SeriesHistoryOptions, 'missing'>) {
     this.#history = new SeriesHistory({ ...options, missing: 0 })
   }
 
-  /** Records totals. What has grown since the last call counts for the time in between. */
-  record (nowMs: number, totals: ReadonlyMap<string, number>): void {
-    this.#history.record(nowMs, intervals => {
-      const before = this.#totals
-      // a stream that returns later has grown elsewhere
-      this.#totals = totals
+  add (key: string, amount: number): void {
+    this.#added.set(key, (this.#added.get(key) ?? 0) + amount)
+  }
 
-      return [...totals].map(([key, total]) => [key, (total - (before.get(key) ?? total)) / intervals] as const)
-        .filter(([, growth]) => growth > 0)
+  /** Spreads what was added evenly over the intervals that have ended since the last call. */
+  record (nowMs: number): void {
+    this.#history.record(nowMs, intervals => {
+      const added = this.#added
+      this.#added = new Map()
+
+      return [...added].map(([key, amount]) => [key, amount / intervals] as const)
     })
   }
 

@@ -1,6 +1,8 @@
 import { expect } from 'chai'
+import { Events } from '../../src/base/events.js'
 import { NodeObserveService } from '../../src/node/services/observe-service.js'
 import { ManualClock } from '../manual-clock.js'
+import type { NodeEvents } from '../../src/node/events.js'
 import type { StatusChanges } from '../../src/protocols/observe/service.js'
 
 describe("a node's service for observers", () => {
@@ -15,14 +17,17 @@ describe("a node's service for observers", () => {
     commitEnd: 0
   })
   let clock: ManualClock
+  let events: Events<NodeEvents>
   let orders: ReturnType<typeof ownerOf>
   let service: NodeObserveService
 
   beforeEach(() => {
     clock = new ManualClock()
+    events = new Events()
     orders = ownerOf('orders')
     service = new NodeObserveService({
       clock,
+      events,
       startId: 'start',
       access: {
         may: (_caller: string, right: string, on?: { stream: string }) => right === 'find' && on?.stream === 'orders'
@@ -69,18 +74,21 @@ describe("a node's service for observers", () => {
     expect(answer.status?.shards.map(({ role }) => role)).to.deep.equal(['follower'])
   })
 
-  it('records the bytes that were written, also across segments of which the older ones are trimmed', async () => {
+  it("records each acknowledged append, also in a stream's first interval on this master", async () => {
     service.start()
     await clock.advance(1)
-    orders.store = { usedBytes: 400 }
+    events.emit('append:acknowledged', { stream: 'orders', blocks: 200_000, bytes: 300 })
+    events.emit('append:acknowledged', { stream: 'secret', blocks: 1, bytes: 1 })
     await clock.advance(30_000)
-    Object.assign(orders, { descriptor: { number: 1, baseBytes: 1_000 }, store: { usedBytes: 50 } })
+    events.emit('append:acknowledged', { stream: 'orders', blocks: 2, bytes: 600 })
+    events.emit('append:acknowledged', { stream: 'orders', blocks: 1, bytes: 50 })
     await clock.advance(30_000)
     await service.stop()
 
-    expect(Object.fromEntries((await service.byteHistory({ afterMs: 0 }, 'page')).values)).to.deep.equal({
-      orders: Float32Array.of(300, 650)
-    })
+    const blocks = await service.history({ afterMs: 0 }, 'page')
+    const bytes = await service.byteHistory({ afterMs: 0 }, 'page')
+    expect(blocks.values).to.deep.equal(new Map([['orders', Float32Array.of(200_000, 3)]]))
+    expect(bytes.values).to.deep.equal(new Map([['orders', Float32Array.of(300, 650)]]))
   })
 
   it('reports lags only of streams that the caller may find', async () => {

@@ -13,30 +13,34 @@ describe('the history of writes', () => {
     const writes = history()
     expect(read(writes)).to.deep.equal({ endMs: 0, count: 0, grown: {} })
 
-    writes.record(1_003, new Map([['a', 100], ['quiet', 5]]))
-    writes.record(1_011, new Map([['a', 103], ['quiet', 5]]))
-    writes.record(1_019, new Map([['a', 200], ['quiet', 5]]))
-    writes.record(1_021, new Map([['a', 110], ['quiet', 5]]))
+    writes.record(1_003)
+    writes.add('a', 1)
+    writes.add('a', 2)
+    writes.record(1_011)
+    writes.add('a', 4)
+    writes.record(1_019)
+    writes.add('a', 3)
+    writes.record(1_021)
     expect(read(writes)).to.deep.equal({ endMs: 1_020, count: 2, grown: { a: [3, 7] } })
     expect(read(writes, 1_010)).to.deep.equal({ endMs: 1_020, count: 1, grown: { a: [7] } })
 
-    // a late call counts for the intervals that it has missed
-    writes.record(1_049, new Map([['a', 114]]))
+    // A late call counts for the intervals that it has missed.
+    writes.add('a', 4)
+    writes.record(1_049)
     expect(read(writes)).to.deep.equal({ endMs: 1_040, count: 4, grown: { a: [3, 7, 2, 2] } })
-    writes.record(1_050, new Map([['a', 114]]))
+    writes.record(1_050)
     expect(read(writes)).to.deep.equal({ endMs: 1_050, count: 4, grown: { a: [7, 2, 2, 0] } })
   })
 
-  it('does not count what grew elsewhere, or while the clock was wrong', () => {
+  it('does not count what was added while the clock was wrong', () => {
     const writes = history()
-    writes.record(10, new Map([['a', 1]]))
-    writes.record(20, new Map())
-    writes.record(30, new Map([['a', 500]]))
-    expect(read(writes)).to.deep.equal({ endMs: 30, count: 2, grown: {} })
-    writes.record(40, new Map([['a', 501]]))
-    expect(read(writes)).to.deep.include({ grown: { a: [0, 0, 1] } })
-    writes.record(9_000, new Map([['a', 900]]))
-    expect(read(writes)).to.deep.equal({ endMs: 9_000, count: 0, grown: {} })
+    writes.record(10)
+    writes.add('a', 400)
+    writes.record(9_000)
+    writes.add('a', 1)
+    writes.record(9_010)
+
+    expect(read(writes)).to.deep.equal({ endMs: 9_010, count: 1, grown: { a: [1] } })
   })
 })
 

@@ -1,19 +1,28 @@
 import { NO_METER } from '../../base/meter.js'
 import type { Clock } from '../../base/clock.js'
-import type { Counter, Histogram } from '../../base/meter.js'
+import type { Counter, Histogram, Meter } from '../../base/meter.js'
 import type { Frame, Timestamp } from '../../chain/index.js'
+
+export interface AppendCountsOptions {
+  readonly clock: Clock
+  /** @default no metrics */
+  readonly meter?: Meter
+  readonly onAcknowledged: (frame: Frame) => void
+}
 
 /** Metrics of a master's appends: their number and duration. */
 export class AppendCounts {
   /** appends rejected because too much data waits for the disk */
   readonly busy: Counter
   readonly #clock: Clock
+  readonly #onAcknowledged: (frame: Frame) => void
   readonly #blocks: Counter
   readonly #bytes: Counter
   readonly #seconds: Histogram
 
-  constructor (meter = NO_METER, clock: Clock) {
+  constructor ({ meter = NO_METER, clock, onAcknowledged }: AppendCountsOptions) {
     this.#clock = clock
+    this.#onAcknowledged = onAcknowledged
     this.busy = meter.counter('catenary_busy_total', 'Appends refused because too much waits for the disk')
     this.#blocks = meter.counter(
       'catenary_appended_blocks_total',
@@ -30,6 +39,7 @@ export class AppendCounts {
   acknowledged (frame: Frame, { timestamp }: { readonly timestamp: Timestamp }): void {
     this.#blocks.add(frame.count)
     this.#bytes.add(frame.length)
+    this.#onAcknowledged(frame)
     // after a clock has jumped back, blocks get the time of the last one
     this.#seconds.record(Math.max(0, this.#clock.nowMicros() - timestamp) / 1_000_000)
   }

@@ -5,8 +5,8 @@ import { Job } from '../../actors/runtime/job.js'
 import { HISTORY_EVERY_MS, HISTORY_INTERVALS } from '../../protocols/observe/intervals.js'
 import { judged, NodeStatusReader } from './node-status.js'
 import { HISTORY_STREAMS_MAX, SERIES_MAX } from '../../chain/pb/options.pb.js'
-import { ShardSelection } from '../../actors/runtime/shard-selection.js'
-import type { SegmentOwner } from '../../actors/shard/segment-owner.js'
+import type { ShardManagerEvents } from '../../actors/lifecycle/shard-manager.js'
+import type { Events } from '../../base/events.js'
 import type { Logger } from '../../base/log.js'
 import type { SegmentId, StreamId } from '../../chain/index.js'
 import type { MetricHistory } from '../../observe/metric-history.js'
@@ -31,22 +31,9 @@ const ROOM_STEP_BYTES = 16 * 1024 * 1024
 const NO_SERIES: Series = { endMs: 0, everyMs: HISTORY_EVERY_MS, count: 0, values: new Map() }
 const WRITES = { everyMs: HISTORY_EVERY_MS, intervals: HISTORY_INTERVALS, keysMax: HISTORY_STREAMS_MAX }
 
-interface Written {
-  readonly blocks: number
-  /** counted from the first recording. The size of the stream is no substitute, because trimming reduces it */
-  readonly bytes: number
-  /** the number of the open segment, and the bytes of all frames up to its end */
-  readonly number: number
-  readonly total: number
-}
-
-/** Where the open segment of a master ends. */
-interface MasteredEnd extends Omit<Written, 'bytes'> {
-  readonly stream: StreamId
-}
-
 export interface NodeObserveServiceOptions extends NodeStatusOptions {
   readonly log: Logger
+  readonly events: Events<Pick<ShardManagerEvents, 'append:acknowledged'>>
   readonly startId: string
   /** @default none */
   readonly metricHistory?: Pick<MetricHistory, 'read'> | undefined
@@ -58,11 +45,8 @@ export interface NodeObserveServiceOptions extends NodeStatusOptions {
 export class NodeObserveService extends Job implements ObserveService {
   readonly #options: NodeObserveServiceOptions
   readonly #status: NodeStatusReader
-  readonly #ends: ShardSelection<SegmentOwner, MasteredEnd>
   readonly #history = new GrowthHistory(WRITES)
   readonly #byteHistory = new GrowthHistory(WRITES)
-  /** of the streams that this node was master of at the last recording */
-  #written: ReadonlyMap<StreamId, Written> = new Map()
   readonly #lags = new SeriesHistory({
     everyMs: HISTORY_EVERY_MS,
     intervals: HISTORY_INTERVALS,
@@ -85,28 +69,17 @@ export class NodeObserveService extends Job implements ObserveService {
   constructor (options: NodeObserveServiceOptions) {
     super('history of writes', HISTORY_EVERY_MS, options)
     this.#options = options
-    this.#ends = new ShardSelection(options, owner => owner.role === 'master' && masteredEndOf(owner))
     this.#status = new NodeStatusReader(options)
+    options.events.on('append:acknowledged', ({ stream, blocks, bytes }) => {
+      this.#history.add(stream, blocks)
+      this.#byteHistory.add(stream, bytes)
+    })
   }
 
   protected run (): void {
-    const { clock } = this.#options
-    const written = new Map<StreamId, Written>()
-    for (const { stream, blocks, number, total } of this.#ends.values()) {
-      if (number > (written.get(stream)?.number ?? -1)) {
-        const before = this.#written.get(stream) ?? { bytes: 0, total }
-        written.set(stream, {
-          blocks,
-          bytes: before.bytes + Math.max(0, total - before.total),
-          number,
-          total
-        })
-      }
-    }
-    this.#written = written
-    const nowMs = clock.nowMicros() / 1000
-    this.#history.record(nowMs, new Map([...written].map(([stream, { blocks }]) => [stream, blocks])))
-    this.#byteHistory.record(nowMs, new Map([...written].map(([stream, { bytes }]) => [stream, bytes])))
+    const nowMs = this.#options.clock.nowMicros() / 1000
+    this.#history.record(nowMs)
+    this.#byteHistory.record(nowMs)
   }
 
   /** @param lags - in seconds, by the id of the group's stream */
@@ -235,12 +208,6 @@ export class NodeObserveService extends Job implements ObserveService {
     }
     this.#rest = rest
   }
-}
-
-function masteredEndOf (
-  { stream, commitEnd, descriptor: { number, baseBytes = 0 }, store }: SegmentOwner
-): MasteredEnd {
-  return { stream, blocks: commitEnd, number, total: baseBytes + store.usedBytes }
 }
 
 function hasSameState (a: ShardStatus, b: ShardStatus): boolean {

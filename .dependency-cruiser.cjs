@@ -167,7 +167,7 @@ module.exports = {
       severity: 'error',
       from: {
         path: '^src/(replication|chain|features/[^/]+/rules)/',
-        pathNot: '^src/chain/(sha256|ed25519|native)\\.ts$'
+        pathNot: '^src/chain/platform/(sha256|ed25519|native)\\.ts$'
       },
       to: { dependencyTypes: ['core'] }
     },

@@ -1,4 +1,4 @@
-/* Reads and writes records, in Catenary's form and in Kafka's, as `src/chain/kafka-records.ts` does. */
+/* Reads and writes records, in Catenary's form and in Kafka's, as `src/chain/packs/kafka-records.ts` does. */
 #ifndef CATENARY_KAFKA_RECORD_H
 #define CATENARY_KAFKA_RECORD_H
 

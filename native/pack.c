@@ -1,6 +1,6 @@
 /*
  * Makes a pack with a batch in one call, unpacks one, and writes the salts of a seed (docs/reference/formats.md), as
- * `src/chain/pure-pack.ts` and `src/chain/salts.ts` do.
+ * `src/chain/packs/pure-pack.ts` and `src/chain/frames/salts.ts` do.
  *
  * Invariants: nothing is read or written outside of the arrays that a call is given and the working memory, whatever their bytes
  * say; no array is kept beyond the call; no output depends on an earlier call.

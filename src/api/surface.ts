@@ -38,7 +38,7 @@ export type {
   RevokeOptions
 } from '../client/admin/access.js'
 export type { RouteOptions } from '../client/partitions/partitioned-writer.js'
-export { partitionOfKey } from '../chain/partitioner.js'
+export { partitionOfKey } from '../chain/records/partitioner.js'
 export type { Position } from '../client/partitions/position.js'
 export { Table } from '../features/tables/client/table.js'
 export type { ProvenRecord, TableData } from '../features/tables/client/table.js'

@@ -12,7 +12,7 @@ export {
   toBase64Url,
   toHex,
   toText
-} from './native.js'
+} from './platform/native.js'
 
 export function isZero (bytes: Uint8Array, from = 0, to = bytes.length): boolean {
   for (let at = from; at < to; at++) {

@@ -4,11 +4,11 @@
  */
 import { InvalidDescriptorError } from '../base/errors.js'
 import { concat, fromText } from './bytes.js'
-import { decoded } from './decoding.js'
+import { decoded } from './seals/decoding.js'
 import { CatalogCommand as PbCatalogCommand, Command as PbCommand } from './pb/catalog.pb.js'
 import { withNeed } from '../base/level.js'
 import type { KafkaConfigs } from './pb/catalog.pb.js'
-import type { Signer, VerifySignature } from './certificate.js'
+import type { Signer, VerifySignature } from './seals/certificate.js'
 import type { StreamId } from './ids.js'
 import type { Timestamp } from './numbers.js'
 import type { LevelNeed } from '../base/level.js'

@@ -4,9 +4,9 @@
  */
 import { InvalidCertificateError } from '../base/errors.js'
 import { concat, fromText } from './bytes.js'
-import { decoded } from './decoding.js'
+import { decoded } from './seals/decoding.js'
 import { Credential as PbCredential, SignedCredential as PbSigned } from './pb/catalog.pb.js'
-import type { Signer, VerifySignature } from './certificate.js'
+import type { Signer, VerifySignature } from './seals/certificate.js'
 
 /** The rights that can be delegated. Only keys that the catalog knows can create, lock and remove streams. */
 export const PASSED_ON = ['append', 'read', 'consume', 'observe'] as const

@@ -3,7 +3,7 @@ import { base58btc } from 'multiformats/bases/base58'
 import { addWithin } from '../base/add-within.js'
 import { InvalidTokenError } from '../base/errors.js'
 import { bytesEqual } from './bytes.js'
-import { HASH_BYTES } from './sha256.js'
+import { HASH_BYTES } from './platform/sha256.js'
 
 declare const idOf: unique symbol
 

@@ -1,6 +1,6 @@
 import { fromHex, fromText, toHex } from './bytes.js'
-import { PRODUCER_BYTES } from './frame.js'
-import { sha256 } from './sha256.js'
+import { PRODUCER_BYTES } from './frames/frame.js'
+import { sha256 } from './platform/sha256.js'
 import type { StreamId } from './ids.js'
 
 /**

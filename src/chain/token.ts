@@ -1,6 +1,6 @@
 import { InvalidTokenError } from '../base/errors.js'
 import { hashToId, HASH_ID_LENGTH, idToHash } from './ids.js'
-import { HASH_BYTES } from './sha256.js'
+import { HASH_BYTES } from './platform/sha256.js'
 
 /** The id of a block: `<segment id>.<block hash>`, 107 characters. Equal tokens are equal strings. */
 export interface Token {

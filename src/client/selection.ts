@@ -1,12 +1,12 @@
 /** Checks the option `where` of reads, conditions and erasures, and converts it to a selector. */
 import { InvalidArgumentError } from '../base/errors.js'
 import { custom, shown, text } from '../base/options.js'
-import { partitionOfKey } from '../chain/partitioner.js'
+import { partitionOfKey } from '../chain/records/partitioner.js'
 import { CLAUSE_TERMS_MAX, CLAUSES_MAX, INDEXED_HEADER_LENGTH_MAX } from '../chain/pb/options.pb.js'
-import { headerTerm, keyTerm } from '../chain/selector.js'
+import { headerTerm, keyTerm } from '../chain/records/selector.js'
 import { recordKey } from './validators.js'
 import { pairsOf } from './write/block-data.js'
-import type { Selector, Term } from '../chain/selector.js'
+import type { Selector, Term } from '../chain/records/selector.js'
 import type { RecordData } from './write/block-data.js'
 
 /** A key or a header's value, as text or bytes. A list means any of its items, and must not be empty. */

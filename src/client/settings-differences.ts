@@ -1,6 +1,6 @@
 /** Compares the settings that a caller wants with those of an existing stream. */
 import { idWindowMsOf, partitionCountOf } from '../chain/index.js'
-import { JSON_TYPE } from '../chain/media-type.js'
+import { JSON_TYPE } from '../chain/records/media-type.js'
 import type { Settings } from '../chain/index.js'
 import type { StreamSettings } from './stream-settings.js'
 

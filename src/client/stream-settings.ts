@@ -23,7 +23,7 @@ import {
 import { InvalidArgumentError } from '../base/errors.js'
 import { custom, flag, group, listOf, oneOf, Options, whole } from '../base/options.js'
 import { peersOrAll } from './validators.js'
-import { isMediaType, JSON_TYPE, MEDIA_TYPE_WORDS } from '../chain/media-type.js'
+import { isMediaType, JSON_TYPE, MEDIA_TYPE_WORDS } from '../chain/records/media-type.js'
 import type { OptionTable } from '../base/options.js'
 import type { Compact, Compression, Content, Settings } from '../chain/index.js'
 import type { SettingsChange } from '../protocols/admin/service.js'

@@ -1,5 +1,5 @@
 /** Verifies peers' signatures. Browsers get `web-signatures.ts` instead, which uses their faster WebCrypto. */
-import { isSignedBy } from '../chain/ed25519.js'
+import { isSignedBy } from '../chain/platform/ed25519.js'
 import type { VerifySignature } from '../chain/index.js'
 
 /**

@@ -12,12 +12,12 @@ import {
   FrameBuilder,
   hashOfKey
 } from '../../src/chain/index.js'
-import { nativeChain } from '../../src/chain/native.js'
-import { PREFIX_WORDS, pureChain } from '../../src/chain/pure-chain.js'
+import { nativeChain } from '../../src/chain/platform/native.js'
+import { PREFIX_WORDS, pureChain } from '../../src/chain/frames/pure-chain.js'
 import { frames, place, producer, unplacedFrame, withErased } from './examples.js'
 import { hex, modelBlocks } from './model.js'
 import { lacks } from '../needs.js'
-import type { FrameChain } from '../../src/chain/native.js'
+import type { FrameChain } from '../../src/chain/platform/native.js'
 import type { Frame } from '../../src/chain/index.js'
 
 const root = join(import.meta.dirname, '../../..')

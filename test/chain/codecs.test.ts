@@ -1,8 +1,8 @@
 import { expect } from 'chai'
-import { decodeInJavaScript, decompressWithoutAddon, decompressZstd } from '../../src/chain/codecs.js'
+import { decodeInJavaScript, decompressWithoutAddon, decompressZstd } from '../../src/chain/packs/codecs.js'
 import { fromHex, toText } from '../../src/chain/index.js'
-import { nativeCodecs } from '../../src/chain/native.js'
-import type { Decompressed } from '../../src/chain/native.js'
+import { nativeCodecs } from '../../src/chain/platform/native.js'
+import type { Decompressed } from '../../src/chain/platform/native.js'
 
 const DECODERS = {
   'the best decoder': decompressZstd,

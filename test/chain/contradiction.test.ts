@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { contradictionOf, signedHistoriesOf } from '../../src/chain/contradiction.js'
+import { contradictionOf, signedHistoriesOf } from '../../src/chain/proofs/contradiction.js'
 import { signer } from './examples.js'
 import { SignedStream } from './signed-stream.js'
 import type { Proof } from '../../src/chain/index.js'

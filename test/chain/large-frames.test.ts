@@ -14,8 +14,8 @@ import {
   parsePack,
   unpackFrames
 } from '../../src/chain/index.js'
-import { AT } from '../../src/chain/frame-layout.js'
-import { PACK_AT } from '../../src/chain/pack-layout.js'
+import { AT } from '../../src/chain/frames/frame-layout.js'
+import { PACK_AT } from '../../src/chain/packs/pack-layout.js'
 import { lacks } from '../needs.js'
 import { withChecksum } from './packs.js'
 import type { Frame } from '../../src/chain/index.js'

@@ -1,7 +1,12 @@
 import { createCipheriv } from 'node:crypto'
 import { expect } from 'chai'
 import { InvalidFrameError } from '../../src/base/errors.js'
-import { compressZstd, decodeInJavaScript, decompressWithoutAddon, STORED_WORK_MAX } from '../../src/chain/codecs.js'
+import {
+  compressZstd,
+  decodeInJavaScript,
+  decompressWithoutAddon,
+  STORED_WORK_MAX
+} from '../../src/chain/packs/codecs.js'
 import {
   batchOfPack,
   BlockCursor,
@@ -23,10 +28,10 @@ import {
   unpackFrames,
   withoutData
 } from '../../src/chain/index.js'
-import { nativePacks } from '../../src/chain/native.js'
-import { PACK_AT, recordsBytesMax } from '../../src/chain/pack-layout.js'
-import { saltsOf } from '../../src/chain/salts.js'
-import { encryptBlocks as encryptInBrowsers } from '../../src/chain/web-native.js'
+import { nativePacks } from '../../src/chain/platform/native.js'
+import { PACK_AT, recordsBytesMax } from '../../src/chain/packs/pack-layout.js'
+import { saltsOf } from '../../src/chain/frames/salts.js'
+import { encryptBlocks as encryptInBrowsers } from '../../src/chain/platform/web-native.js'
 import { convertEach, recodeBatch } from '../../src/features/kafka/wire/batch.js'
 import { decodeAppendRequest, encodeAppendRequest, unpackAppend } from '../../src/protocols/append/codec.js'
 import { lacks } from '../needs.js'

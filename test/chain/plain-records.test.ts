@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { decodeRecord, isPlainRecord } from '../../src/chain/records.js'
+import { decodeRecord, isPlainRecord } from '../../src/chain/records/records.js'
 
 function decodesAsPlain (record: Uint8Array): boolean {
   try {

@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import fc from 'fast-check'
 import { encodeRecord, fromText } from '../../src/chain/index.js'
-import { headerTerm, keyTerm, matches, RecordTerms, SelectorLookup } from '../../src/chain/selector.js'
+import { headerTerm, keyTerm, matches, RecordTerms, SelectorLookup } from '../../src/chain/records/selector.js'
 
 describe('a lookup of selectors', () => {
   it('returns each selector that a record matches, once', () => {

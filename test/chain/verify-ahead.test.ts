@@ -1,6 +1,6 @@
 import { expect } from 'chai'
-import { verifyAhead } from '../../src/chain/frame-chain.js'
-import { frameChain, KEPT_FRAMES } from '../../src/chain/frame-hashes.js'
+import { verifyAhead } from '../../src/chain/frames/frame-chain.js'
+import { frameChain, KEPT_FRAMES } from '../../src/chain/frames/frame-hashes.js'
 import { fillFrame, FrameBuilder, parseFrame, toHex, ZERO_HASH } from '../../src/chain/index.js'
 import { lacks } from '../needs.js'
 import type { Frame } from '../../src/chain/index.js'

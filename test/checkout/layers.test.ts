@@ -18,13 +18,13 @@ const modules: Record<string, readonly string[]> = {
   'src/api/index.ts': ['../client/a.js', '../node/a.js', '../features/kafka/a.js', '../cli/b.js !api-not-cli'],
   'src/chain/a.ts': ['../base/errors.js', '../replication/b.js !layer-chain', 'node:fs !pure', 'multiformats/cid'],
   'src/chain/b.ts': [],
-  'src/chain/sha256.ts': ['node:crypto'],
-  'src/chain/native.ts': ['node:module'],
+  'src/chain/platform/sha256.ts': ['node:crypto'],
+  'src/chain/platform/native.ts': ['node:module'],
   'src/chain/loop.ts': ['./loop-back.js !no-cycle'],
   'src/chain/loop-back.ts': ['./loop.js !no-cycle'],
   'src/replication/a.ts': [
     '../base/errors.js',
-    '../chain/sha256.js',
+    '../chain/platform/sha256.js',
     '../storage/b.js !layer-replication',
     '+node:timers !pure'
   ],
@@ -76,7 +76,7 @@ const modules: Record<string, readonly string[]> = {
   'src/node/c.ts': [],
   'src/cli/a.ts': ['../node/c.js', '../client/b.js', '../../scripts/b.js !src-alone'],
   'src/cli/b.ts': [],
-  'test/a.ts': ['../src/cli/b.js', '../src/chain/sha256.js'],
+  'test/a.ts': ['../src/cli/b.js', '../src/chain/platform/sha256.js'],
   'test/b.ts': [],
   'scripts/b.ts': []
 }

@@ -2,7 +2,7 @@ import { randomBytes, randomInt } from 'node:crypto'
 import { expect } from 'chai'
 import kafkajs from 'kafkajs'
 import { shareOf } from '../../src/features/groups/client/member-pool.js'
-import { partitionOfKey } from '../../src/chain/partitioner.js'
+import { partitionOfKey } from '../../src/chain/records/partitioner.js'
 import { formatHeights, parseHeights } from '../../src/client/partitions/position.js'
 import { InvalidArgumentError } from '../../src/base/errors.js'
 

@@ -1,5 +1,5 @@
 /** Prepares simulated disks as `catenary cluster init --restore` prepares data directories. */
-import { BackupFolder } from '../../src/features/backup/backup-folder.js'
+import { BackupFolder } from '../../src/features/backup/folder/backup-folder.js'
 import { continueCatalog, readCatalogToRestore } from '../../src/features/backup/node/restore-cluster.js'
 import { NodeState } from '../../src/storage/database/node-state.js'
 import { DiskStorage } from '../../src/storage/disk-storage.js'

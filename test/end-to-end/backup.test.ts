@@ -2,13 +2,13 @@ import { mkdtemp, open, readdir, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
-import { BackupFolder } from '../../src/features/backup/backup-folder.js'
-import { backedUpCatalog, backupSource } from '../../src/features/backup/backup-source.js'
-import { namedStreams } from '../../src/features/backup/catalog-replay.js'
-import { copyStream } from '../../src/features/backup/copy-stream.js'
-import { beginCut, endCut } from '../../src/features/backup/stream-cut.js'
+import { BackupFolder } from '../../src/features/backup/folder/backup-folder.js'
+import { backedUpCatalog, backupSource } from '../../src/features/backup/sources/backup-source.js'
+import { namedStreams } from '../../src/features/backup/sources/catalog-replay.js'
+import { copyStream } from '../../src/features/backup/copy/copy-stream.js'
+import { beginCut, endCut } from '../../src/features/backup/copy/stream-cut.js'
 import { backup, restore, verifyBackup } from '../../src/features/backup/index.js'
-import { Pace } from '../../src/features/backup/pace.js'
+import { Pace } from '../../src/features/backup/copy/pace.js'
 import {
   ArchiveUnavailableError,
   BrokenChainError,
@@ -31,7 +31,7 @@ import { VirtualCluster } from '../cluster/virtual-cluster.js'
 import { runCommand } from '../cluster/run-command.js'
 import { addOffsets } from '../features/kafka/add-offsets.js'
 import type { FileHandle } from 'node:fs/promises'
-import type { StreamEnd } from '../../src/features/backup/stream-cut.js'
+import type { StreamEnd } from '../../src/features/backup/copy/stream-cut.js'
 import type { Client, Stream, StreamInfo } from '../../src/api/surface.js'
 
 const SEGMENT_BYTES = 64 * 1024

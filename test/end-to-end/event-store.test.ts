@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { Client } from '../../src/api/client.js'
 import { fromText, ID_HEADER } from '../../src/chain/index.js'
-import { partitionOfKey } from '../../src/chain/partitioner.js'
+import { partitionOfKey } from '../../src/chain/records/partitioner.js'
 import { FIND } from '../../src/protocols/find/calls.js'
 import { changedCalls } from '../client/changed-connector.js'
 import { eventually, failureOf } from '../cluster/eventually.js'

@@ -2,7 +2,7 @@
 import { expect } from 'chai'
 import { systemClock } from '../../src/base/clock.js'
 import { headersOf } from '../../src/chain/index.js'
-import { partitionOfKey } from '../../src/chain/partitioner.js'
+import { partitionOfKey } from '../../src/chain/records/partitioner.js'
 import { ANONYMOUS } from '../../src/access/users.js'
 import { KAFKA } from '../../src/features/kafka/wire/errors.js'
 import { NodeReadService } from '../../src/node/services/read-service.js'

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { decodeRecord, encodeRecord, fromText, signRecord } from '../../src/chain/index.js'
-import { partitionOfKey } from '../../src/chain/partitioner.js'
+import { partitionOfKey } from '../../src/chain/records/partitioner.js'
 import { stamped } from '../../src/client/authors/signing.js'
 import { RECORDS_MAX } from '../../src/features/http-api/write/request-records.js'
 import { BODY_BYTES_MAX } from '../../src/features/http-api/server/request-body.js'

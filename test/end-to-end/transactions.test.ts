@@ -14,7 +14,7 @@ import {
   TooLargeError
 } from '../../src/base/errors.js'
 import { BLOCK_BYTES_MAX, isCoordinatorProducer, toHex } from '../../src/chain/index.js'
-import { partitionOfKey } from '../../src/chain/partitioner.js'
+import { partitionOfKey } from '../../src/chain/records/partitioner.js'
 import { KAFKA } from '../../src/features/kafka/wire/errors.js'
 import { freePorts } from '../../src/node/start/free-ports.js'
 import { collect } from '../client/support.js'

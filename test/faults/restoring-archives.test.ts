@@ -13,7 +13,7 @@ import { CommitPause } from '../../src/features/transactions/node/commit-pause.j
 import { systemClock } from '../../src/base/clock.js'
 import { InvalidArgumentError, InvalidBackupError, StreamUnavailableError } from '../../src/base/errors.js'
 import { fromText, verifyProof } from '../../src/chain/index.js'
-import { partitionOfKey } from '../../src/chain/partitioner.js'
+import { partitionOfKey } from '../../src/chain/records/partitioner.js'
 import { OPERATOR_KEY_FILE } from '../../src/transport/keys.js'
 import { verifySignature } from '../../src/transport/signatures.js'
 import { flipBit, segmentFilesOf } from '../features/backup/damage.js'

@@ -8,7 +8,7 @@ import {
   StreamUnavailableError
 } from '../../src/base/errors.js'
 import { BlockKind, Codec } from '../../src/chain/index.js'
-import { BackupFolder } from '../../src/features/backup/backup-folder.js'
+import { BackupFolder } from '../../src/features/backup/folder/backup-folder.js'
 import { listBackupRuns, restore, verifyBackup } from '../../src/features/backup/index.js'
 import { restoreCluster } from '../../src/features/backup/node/restore-cluster.js'
 import { collect } from '../client/support.js'
@@ -20,7 +20,7 @@ import { RunningStandby } from '../cluster/running-standby.js'
 import { VirtualCluster } from '../cluster/virtual-cluster.js'
 import type { Client, Stream } from '../../src/api/surface.js'
 import type { FollowBackupOptions, StandbyRun, StandbyStatus } from '../../src/features/backup/index.js'
-import type { BackedUpStream } from '../../src/features/backup/manifest.js'
+import type { BackedUpStream } from '../../src/features/backup/folder/manifest.js'
 import type { ShardStatus } from '../../src/protocols/admin/service.js'
 import type { MemoryStore } from '../features/archive/memory-store.js'
 

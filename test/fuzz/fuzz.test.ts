@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { nativePacks } from '../../src/chain/native.js'
+import { nativePacks } from '../../src/chain/platform/native.js'
 import { lacks } from '../needs.js'
 import { tryOne } from './fuzz.js'
 import { TARGETS } from './targets.js'

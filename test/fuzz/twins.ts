@@ -6,10 +6,10 @@ import {
   decodeInJavaScript,
   decompressWithoutAddon,
   isPortableZstd
-} from '../../src/chain/codecs.js'
+} from '../../src/chain/packs/codecs.js'
 import { canPack, framesOf, packFrames, parsePack, toHex, unpackFrames } from '../../src/chain/index.js'
-import { nativeCodecs, nativePacks } from '../../src/chain/native.js'
-import { PACK_AT } from '../../src/chain/pack-layout.js'
+import { nativeCodecs, nativePacks } from '../../src/chain/platform/native.js'
+import { PACK_AT } from '../../src/chain/packs/pack-layout.js'
 import { lz4 } from '../../src/features/kafka/wire/compression.js'
 import { KafkaError } from '../../src/features/kafka/wire/errors.js'
 import { randomInteger } from '../../src/replication/random.js'

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { fillFrame, FrameBuilder, framesOf, verifyFrame } from '../../src/chain/index.js'
-import { nativeChain } from '../../src/chain/native.js'
+import { nativeChain } from '../../src/chain/platform/native.js'
 import {
   BlockNotFoundError,
   ClosedError,

@@ -1,6 +1,6 @@
 /** The operations of a sequence. They are plain data, so a failing sequence can be printed, shrunk and kept. */
 import fc from 'fast-check'
-import type { Codec } from '../../src/chain/codecs.js'
+import type { Codec } from '../../src/chain/packs/codecs.js'
 
 /** the keys of all records, except those of the load */
 export const KEYS = 8

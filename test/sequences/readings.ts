@@ -1,7 +1,7 @@
 /** Every way of reading a stream, compared with its model. */
 import { expect } from 'chai'
 import { encodeProof, verifyProofFile } from '../../src/chain/index.js'
-import { partitionOfKey } from '../../src/chain/partitioner.js'
+import { partitionOfKey } from '../../src/chain/records/partitioner.js'
 import { openArchive } from '../../src/features/backup/offline/index.js'
 import { verifySignature } from '../../src/transport/signatures.js'
 import { failureOf } from '../cluster/eventually.js'

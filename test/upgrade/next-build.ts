@@ -44,8 +44,8 @@ const CHANGES: ReadonlyArray<readonly [string, string | RegExp, string]> = [
     "$& tag: custom('a text', value => typeof value === 'string'),"
   ],
 
-  ['src/chain/seal.ts', /(export enum SealReason \{[^}]*= \d+)/, '$1, tagged'],
-  ['src/chain/seal.ts', /(const LAST_REASONS.*)\]/, '$1, SealReason.tagged]'],
+  ['src/chain/seals/seal.ts', /(export enum SealReason \{[^}]*= \d+)/, '$1, tagged'],
+  ['src/chain/seals/seal.ts', /(const LAST_REASONS.*)\]/, '$1, SealReason.tagged]'],
   [
     'src/node/services/stream-changes.ts',
     /SealReason\.settings/g,

@@ -4,10 +4,10 @@
  */
 import { randomBytes } from 'node:crypto'
 import { FrameBuilder } from '../../../src/chain/index.js'
-import { nativeChain } from '../../../src/chain/native.js'
-import { PREFIX_WORDS, pureChain } from '../../../src/chain/pure-chain.js'
+import { nativeChain } from '../../../src/chain/platform/native.js'
+import { PREFIX_WORDS, pureChain } from '../../../src/chain/frames/pure-chain.js'
 import { formatBytes } from '../harness/report.js'
-import type { FrameChain } from '../../../src/chain/native.js'
+import type { FrameChain } from '../../../src/chain/platform/native.js'
 import type { BenchCase } from '../harness/case.js'
 
 const HASH_BYTES = 32

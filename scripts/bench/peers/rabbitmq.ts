@@ -36,7 +36,8 @@ export const rabbitmq: Subject = {
     copies: 'by its own log replication; an acknowledgement waits for a majority to have written it to its files',
     encrypted: 'no',
     verified: 'no; a checksum of each chunk on disk',
-    client: "`rabbitmq-stream-js-client`: `send()` without waiting, at the stream's leader; reads from a replica with 10 chunks in flight, which doesn't keep the order; TCP_NODELAY is turned on"
+    client:
+      "`rabbitmq-stream-js-client`: `send()` without waiting, at the stream's leader; reads from a replica with 10 chunks in flight, which doesn't keep the order; TCP_NODELAY is turned on"
   },
 
   async missing () {

@@ -8,7 +8,7 @@ import {
   UpgradeNeededError
 } from '../../base/errors.js'
 import { changesOf, decodeSeal, encodeProposal, voteBytes } from '../../chain/index.js'
-import { signatureMajority } from '../../chain/signature-majority.js'
+import { signatureMajority } from '../../chain/seals/signature-majority.js'
 import { readRequest } from '../../protocols/admin/stream-request.js'
 import { listedOf } from '../sealed/segment-list.js'
 import { whyNotChange } from './change-rules.js'

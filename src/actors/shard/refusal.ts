@@ -14,7 +14,7 @@ import {
   TailMismatchError,
   TooLargeError
 } from '../../base/errors.js'
-import { whyUntimely } from '../../chain/record-signature.js'
+import { whyUntimely } from '../../chain/records/record-signature.js'
 import type { Descriptor, SegmentId, StreamId } from '../../chain/index.js'
 import type { OpenProof } from '../../protocols/open/service.js'
 import type { AppendRequest } from '../../protocols/append/service.js'

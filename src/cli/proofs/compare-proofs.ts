@@ -1,9 +1,9 @@
-import { contradictionOf, signedHistoriesOf } from '../../chain/contradiction.js'
-import { decodeProof, filesIn, verifyProofFile } from '../../chain/proof-file.js'
+import { contradictionOf, signedHistoriesOf } from '../../chain/proofs/contradiction.js'
+import { decodeProof, filesIn, verifyProofFile } from '../../chain/proofs/proof-file.js'
 import { InvalidProofError } from '../../base/errors.js'
 import { verifySignature } from '../../transport/signatures.js'
 import { findSources } from '../input/input.js'
-import type { SignedHistory } from '../../chain/contradiction.js'
+import type { SignedHistory } from '../../chain/proofs/contradiction.js'
 import type { VerifyFileOptions } from '../../chain/index.js'
 import type { Output, Terminal } from '../output/terminal.js'
 

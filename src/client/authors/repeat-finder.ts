@@ -13,12 +13,12 @@ import {
   signatureOfRecord,
   SIGNED_AHEAD_MS_MAX
 } from '../../chain/index.js'
-import { isErasureTombstone } from '../../chain/erasure-tombstone.js'
+import { isErasureTombstone } from '../../chain/records/erasure-tombstone.js'
 import type { Clock } from '../../base/clock.js'
 import type { Run } from '../../chain/heights.js'
 import type { Height, Settings, StreamId } from '../../chain/index.js'
 import type { StreamBlock } from '../read/block.js'
-import type { RecordSignature } from '../../chain/record-signature.js'
+import type { RecordSignature } from '../../chain/records/record-signature.js'
 
 /** the most fingerprints that one read keeps for all partitions of a stream together */
 const FINGERPRINTS_MAX = 500_000

@@ -1,5 +1,5 @@
 import { decodeRecord, toBase64 } from '../../chain/index.js'
-import { UTF_8 } from '../../chain/block-text.js'
+import { UTF_8 } from '../../chain/records/block-text.js'
 
 /** Returns a block's content for JSON. A field that isn't text is base64, and its name ends in `Base64`. */
 export function contentOf (data: Uint8Array, isRecord: boolean): object {

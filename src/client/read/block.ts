@@ -1,5 +1,11 @@
 import { authorOf, BlockKind, decodeDescriptor, erasedRanges, FrameBlock, hashToId } from '../../chain/index.js'
-import { appendableRecordOf, jsonOfValue, textOfHeaders, textOfKey, textOfPart } from '../../chain/block-text.js'
+import {
+  appendableRecordOf,
+  jsonOfValue,
+  textOfHeaders,
+  textOfKey,
+  textOfPart
+} from '../../chain/records/block-text.js'
 import { applySchema } from '../schema.js'
 import { contentOf } from './block-content.js'
 import { BlockGenerator } from './block-generator.js'

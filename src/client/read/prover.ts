@@ -11,7 +11,7 @@ import {
   verifyCertificate,
   verifyProof
 } from '../../chain/index.js'
-import { signatureMajority } from '../../chain/signature-majority.js'
+import { signatureMajority } from '../../chain/seals/signature-majority.js'
 import {
   BlockNotFoundError,
   InvalidCertificateError,

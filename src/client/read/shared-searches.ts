@@ -1,7 +1,7 @@
 import { onAbort } from '../../base/abort.js'
 import { InvalidArgumentError, UpgradeNeededError } from '../../base/errors.js'
 import { FOUND_MAX, REQUEST_TERMS_MAX } from '../../chain/pb/options.pb.js'
-import { countTerms, SelectorLookup, SELECTORS_LEVEL } from '../../chain/selector.js'
+import { countTerms, SelectorLookup, SELECTORS_LEVEL } from '../../chain/records/selector.js'
 import { isOneKey, KeyFinder } from './key-finder.js'
 import type { Height } from '../../chain/index.js'
 import type { FoundBlock, KeyPage, KeyQuery } from './key-finder.js'

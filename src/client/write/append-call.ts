@@ -2,7 +2,7 @@
 import { InvalidArgumentError } from '../../base/errors.js'
 import { shown } from '../../base/options.js'
 import { keyOfRecord } from '../../chain/index.js'
-import { partitionOfId, partitionOfKey } from '../../chain/partitioner.js'
+import { partitionOfId, partitionOfKey } from '../../chain/records/partitioner.js'
 import { partitionsOfKeys } from '../selection.js'
 import type { Height } from '../../chain/index.js'
 import type { KeyCondition } from '../../protocols/append/service.js'

@@ -4,7 +4,7 @@
  * the mark of an erasure's tombstone.
  */
 import { decodeRecord, encodeRecord, ID_HEADER, SIGNATURE_HEADER } from '../../chain/index.js'
-import { ERASURE_HEADER } from '../../chain/erasure-tombstone.js'
+import { ERASURE_HEADER } from '../../chain/records/erasure-tombstone.js'
 import type { RecordHeader } from '../../chain/index.js'
 
 /**

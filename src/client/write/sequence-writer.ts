@@ -12,7 +12,7 @@ import {
   LARGE_FRAME_BYTES_MAX,
   signRecord
 } from '../../chain/index.js'
-import { partitionOfKey } from '../../chain/partitioner.js'
+import { partitionOfKey } from '../../chain/records/partitioner.js'
 import { AppendQueue } from './append-queue.js'
 import { blockBytesMax } from './frame-size.js'
 import { ANSWER_TIMEOUT_MS } from './write-options.js'

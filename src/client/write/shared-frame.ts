@@ -1,5 +1,5 @@
 import { TooLargeError, InvalidArgumentError } from '../../base/errors.js'
-import { FRAME_BLOCKS_MAX, padded, saltBytesOf } from '../../chain/frame-layout.js'
+import { FRAME_BLOCKS_MAX, padded, saltBytesOf } from '../../chain/frames/frame-layout.js'
 import { FRAME_HEADER_BYTES, keyOfRecord, parseToken, toHex } from '../../chain/index.js'
 import {
   KEY_CONDITIONS_MAX,
@@ -7,7 +7,7 @@ import {
   REQUEST_TERMS_MAX,
   SELECTOR_CONDITIONS_MAX
 } from '../../chain/pb/options.pb.js'
-import { countTerms, matches, RecordTerms } from '../../chain/selector.js'
+import { countTerms, matches, RecordTerms } from '../../chain/records/selector.js'
 import type { KeyCondition, SelectorCondition } from '../../protocols/append/service.js'
 import type { AppendCall } from './append-call.js'
 import type { WholeFrameOptions } from './writer.js'

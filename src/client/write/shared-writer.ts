@@ -17,7 +17,7 @@ import {
   TailMismatchError
 } from '../../base/errors.js'
 import { partitionCountOf, PARTITIONS_MAX } from '../../chain/index.js'
-import { partitionOfSequence } from '../../chain/partitioner.js'
+import { partitionOfSequence } from '../../chain/records/partitioner.js'
 import { failedConditionsIn } from '../../protocols/append/failed-conditions.js'
 import { repeatsIn } from '../../protocols/append/repeated-ids.js'
 import { needsPartition } from '../partitions/position.js'

@@ -6,7 +6,7 @@
  */
 import { InvalidArgumentError, SchemaError } from '../../base/errors.js'
 import { shown } from '../../base/options.js'
-import { jsonOfValue } from '../../chain/block-text.js'
+import { jsonOfValue } from '../../chain/records/block-text.js'
 import { applySchema, resultOfSchema, unusableSchema } from '../schema.js'
 import { isRecordData } from './block-data.js'
 import type { Content, Height } from '../../chain/index.js'

@@ -3,8 +3,8 @@
  * of one level, and the root of a full tile is a hash in a tile of the level above.
  */
 import { allocate, concat, HASH_BYTES } from '../../chain/index.js'
-import { frameChain } from '../../chain/frame-hashes.js'
-import { rootOfRow, splitOf } from '../../chain/hash-tree.js'
+import { frameChain } from '../../chain/frames/frame-hashes.js'
+import { rootOfRow, splitOf } from '../../chain/proofs/hash-tree.js'
 import { InvalidLogError } from '../../base/errors.js'
 
 /** hashes in a full tile */

@@ -10,7 +10,7 @@ import {
   SIGNATURE_VALID_MS,
   signatureOfRecord
 } from '../../chain/index.js'
-import { signingTimesOf, whyUntimely } from '../../chain/record-signature.js'
+import { signingTimesOf, whyUntimely } from '../../chain/records/record-signature.js'
 import type { Clock } from '../../base/clock.js'
 import type { Frame, Settings, StreamId, Timestamp } from '../../chain/index.js'
 

@@ -1,5 +1,5 @@
 /** Reports which parts of this process use native code. The results are the same, only the speed differs. */
-import { nativeChain } from '../../chain/native.js'
+import { nativeChain } from '../../chain/platform/native.js'
 import { chooseMaps } from '../../storage/disk/maps.js'
 import { nativeIndex } from '../../storage/segments/native.js'
 import type { MapKind } from '../../storage/disk/maps.js'

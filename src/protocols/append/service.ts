@@ -13,7 +13,7 @@ import type {
 import type { LastBlock } from '../../chain/log/producers-table.js'
 import type { Ack } from '../../chain/ack.js'
 import type { KeyCondition, ProducerFence, SelectorCondition } from './append.pb.js'
-import type { SigningTimes } from '../../chain/record-signature.js'
+import type { SigningTimes } from '../../chain/records/record-signature.js'
 
 export type { KeyCondition, SelectorCondition }
 

@@ -1,7 +1,7 @@
 import { InvalidArgumentError } from '../../base/errors.js'
 import { sha256, toHex, wholeNameOf, whyNotIndexedHeaders } from '../../chain/index.js'
 import type { Settings } from '../../chain/index.js'
-import type { Selector } from '../../chain/selector.js'
+import type { Selector } from '../../chain/records/selector.js'
 import type { FindAnswer } from './find.pb.js'
 
 export type { FindAnswer, FindRequest, FoundRecord } from './find.pb.js'

@@ -8,7 +8,7 @@
  * distinguished from a write that a power cut interrupted.
  */
 import { bytesEqual } from '../../chain/bytes.js'
-import { HASH_BYTES, sha256Into } from '../../chain/sha256.js'
+import { HASH_BYTES, sha256Into } from '../../chain/platform/sha256.js'
 import { systemClock } from '../../base/clock.js'
 
 const SUM_BYTES = 8

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { writeSealPages } from '../../../src/features/archive/store/seal-pages.js'
-import { ArchiveSource } from '../../../src/features/backup/archive-source.js'
+import { ArchiveSource } from '../../../src/features/backup/sources/archive-source.js'
 import { systemClock } from '../../../src/base/clock.js'
 import { ArchiveUnavailableError } from '../../../src/base/errors.js'
 import { namedBySeal } from '../../../src/chain/index.js'

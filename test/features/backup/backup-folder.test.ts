@@ -4,14 +4,14 @@ import { join } from 'node:path'
 import { expect } from 'chai'
 import { DirectoryStore } from '../../../src/features/archive/store/directory-store.js'
 import { createMarker } from '../../../src/features/archive/store/layout.js'
-import { BackupFolder } from '../../../src/features/backup/backup-folder.js'
-import { lockFolder } from '../../../src/features/backup/folder-lock.js'
+import { BackupFolder } from '../../../src/features/backup/folder/backup-folder.js'
+import { lockFolder } from '../../../src/features/backup/folder/folder-lock.js'
 import { ArchiveUnavailableError, InvalidArgumentError, InvalidBackupError } from '../../../src/base/errors.js'
 import { MemoryStore } from '../archive/memory-store.js'
 import { failureOf } from '../../cluster/eventually.js'
 import { needs } from '../../needs.js'
-import type { FolderLock } from '../../../src/features/backup/folder-lock.js'
-import type { Manifest } from '../../../src/features/backup/manifest.js'
+import type { FolderLock } from '../../../src/features/backup/folder/folder-lock.js'
+import type { Manifest } from '../../../src/features/backup/folder/manifest.js'
 
 const CLUSTER = `b${'a'.repeat(52)}`
 const OTHER = `b${'a'.repeat(50)}ca`

@@ -1,8 +1,8 @@
 import { expect } from 'chai'
-import { inCutOrder } from '../../../src/features/backup/cut-order.js'
-import { flawOf } from '../../../src/features/backup/judge-round.js'
-import type { RunSteps } from '../../../src/features/backup/cut-order.js'
-import type { Answers, Listed, Round } from '../../../src/features/backup/judge-round.js'
+import { inCutOrder } from '../../../src/features/backup/copy/cut-order.js'
+import { flawOf } from '../../../src/features/backup/copy/judge-round.js'
+import type { RunSteps } from '../../../src/features/backup/copy/cut-order.js'
+import type { Answers, Listed, Round } from '../../../src/features/backup/copy/judge-round.js'
 
 const listed = (name: string): Listed => ({ name, stream: `id of ${name}` })
 const COORDINATOR = listed('/groups/transactions-3')

@@ -2,7 +2,7 @@
 import { gzipSync } from 'node:zlib'
 import { snappyCompressor } from 'hysnappy'
 import { crc32c } from '../../../src/base/crc32c.js'
-import { Codec, compressZstd } from '../../../src/chain/codecs.js'
+import { Codec, compressZstd } from '../../../src/chain/packs/codecs.js'
 import { recodeBatch } from '../../../src/features/kafka/wire/batch.js'
 import { decompressRecords } from '../../../src/features/kafka/wire/compression.js'
 

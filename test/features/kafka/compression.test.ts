@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto'
 import { gzipSync } from 'node:zlib'
 import { expect } from 'chai'
-import { compressLz4 } from '../../../src/chain/codecs.js'
+import { compressLz4 } from '../../../src/chain/packs/codecs.js'
 import { canPack, fromHex, toText } from '../../../src/chain/index.js'
 import { decompressRecords, lz4, UNPACKED_BYTES_MAX, windowWork } from '../../../src/features/kafka/wire/compression.js'
 import { KAFKA } from '../../../src/features/kafka/wire/errors.js'

@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import fc from 'fast-check'
 import { encodeRecord, FrameBuilder, fromText, hashOfKey } from '../../../src/chain/index.js'
-import { headerTerm, keyTerm, matches, RecordTerms } from '../../../src/chain/selector.js'
+import { headerTerm, keyTerm, matches, RecordTerms } from '../../../src/chain/records/selector.js'
 import {
   candidatesOf,
   hashSelector,

@@ -4,7 +4,7 @@
  * that cuts the catalog first.
  */
 import { GroupCoordinator } from '../../../src/features/groups/node/coordinator.js'
-import { inCutOrder } from '../../../src/features/backup/cut-order.js'
+import { inCutOrder } from '../../../src/features/backup/copy/cut-order.js'
 import {
   BlockKind,
   decodeSeal,

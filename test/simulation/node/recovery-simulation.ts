@@ -3,7 +3,7 @@
  * has lost its majority is recovered, by operators that die and compete, while nodes crash. A writer, a group and a
  * pipeline work before and after, and the streams of all three are cut at different times.
  */
-import { inCutOrder } from '../../../src/features/backup/cut-order.js'
+import { inCutOrder } from '../../../src/features/backup/copy/cut-order.js'
 import { CatenaryError, TrimmedError } from '../../../src/base/errors.js'
 import { recoveredSource } from '../../../src/client/admin/recover.js'
 import { CHECKPOINT_EVERY_MS } from '../../../src/features/pipelines/client/pipeline-lock.js'

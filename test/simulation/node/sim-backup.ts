@@ -6,7 +6,7 @@ import { applyBlock, foundCatalog, partOf } from '../../../src/cluster/state/cat
 import { erasures } from '../../../src/cluster/state/erasures.js'
 import { verify } from './keys.js'
 import { must } from './violation.js'
-import type { inCutOrder } from '../../../src/features/backup/cut-order.js'
+import type { inCutOrder } from '../../../src/features/backup/copy/cut-order.js'
 import type { Client } from '../../../src/api/surface.js'
 import type { CatalogState } from '../../../src/cluster/state/catalog-state.js'
 

@@ -1,7 +1,7 @@
 import { resolve } from 'node:path'
 import { resolveLocation } from '../../../features/archive/store/open-store.js'
 import { backup, listBackupRuns, verifyBackup } from '../../../features/backup/index.js'
-import { lackedBy } from '../../../features/backup/manifest.js'
+import { lackedBy } from '../../../features/backup/folder/manifest.js'
 import { parseHttpAddress } from '../../../observe/http-address.js'
 import { peerIdOf } from '../../../transport/keys.js'
 import { durationOption, numberOption, sizeOption, textOption } from '../../syntax/arguments.js'

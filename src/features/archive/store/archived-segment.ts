@@ -1,7 +1,7 @@
 import { ArchiveDamagedError, CatenaryError, InvalidProofError, UpgradeNeededError } from '../../../base/errors.js'
 import { nextTurn, systemClock } from '../../../base/clock.js'
 import { countOf, joined, without } from '../../../chain/heights.js'
-import { chainOf, PROVEN } from '../../../chain/proof-blocks.js'
+import { chainOf, PROVEN } from '../../../chain/proofs/proof-blocks.js'
 import {
   allocate,
   anchorEndOf,

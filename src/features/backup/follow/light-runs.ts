@@ -1,6 +1,6 @@
-import { isComplete } from '../manifest.js'
-import type { BackupFolder } from '../backup-folder.js'
-import type { Manifest } from '../manifest.js'
+import { isComplete } from '../folder/manifest.js'
+import type { BackupFolder } from '../folder/backup-folder.js'
+import type { Manifest } from '../folder/manifest.js'
 
 type LightRun = Pick<Manifest, 'run' | 'missing'> & { readonly isComplete: boolean }
 

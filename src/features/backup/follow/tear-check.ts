@@ -1,5 +1,5 @@
 import { BusyError } from '../../../base/errors.js'
-import type { CopiedRun } from '../cut-order.js'
+import type { CopiedRun } from '../copy/cut-order.js'
 
 /** Coordinators report the streams of their last ten minutes. This time, in ms, leaves a minute for asking them. */
 const REMEMBERED_MS = 9 * 60_000

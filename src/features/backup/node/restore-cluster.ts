@@ -4,10 +4,10 @@
  */
 import { join } from 'node:path'
 import { multiaddr } from '@multiformats/multiaddr'
-import { backedUpCatalog, backupSource } from '../backup-source.js'
-import { BackupFolder } from '../backup-folder.js'
-import { CachingStore } from '../caching-store.js'
-import { checkUnlocked } from '../folder-lock.js'
+import { backedUpCatalog, backupSource } from '../sources/backup-source.js'
+import { BackupFolder } from '../folder/backup-folder.js'
+import { CachingStore } from '../folder/caching-store.js'
+import { checkUnlocked } from '../folder/folder-lock.js'
 import { Runs } from '../restore/runs.js'
 import { openStore } from '../../archive/store/open-store.js'
 import { systemClock } from '../../../base/clock.js'
@@ -36,7 +36,7 @@ import type { CatalogState } from '../../../cluster/state/catalog-state.js'
 import type { MemberRecord } from '../../../cluster/state/members-state.js'
 import type { Storage } from '../../../storage/segment-store.js'
 import type { ClusterFile, ClusterNode, NodeLayout } from '../../../node/start/cluster-file.js'
-import type { Manifest } from '../manifest.js'
+import type { Manifest } from '../folder/manifest.js'
 
 /**
  * how long to wait for a node of the original cluster to answer, in ms, when checking that none of them is still

@@ -1,11 +1,11 @@
-import { BackupFolder } from '../backup-folder.js'
-import { backupToRead } from '../backup-source.js'
-import { lastBlockOf } from '../manifest.js'
+import { BackupFolder } from '../folder/backup-folder.js'
+import { backupToRead } from '../sources/backup-source.js'
+import { lastBlockOf } from '../folder/manifest.js'
 import { BrokenChainError, InvalidBackupError } from '../../../base/errors.js'
 import { fromBase64, streamIdOf } from '../../../chain/index.js'
 import type { ObjectStore } from '../../archive/store/object-store.js'
 import type { SegmentCopy, StreamSource } from '../../../client/admin/stream-source.js'
-import type { BackedUpStream } from '../manifest.js'
+import type { BackedUpStream } from '../folder/manifest.js'
 import type { StoredStreams } from './stored-streams.js'
 
 /** Returns the streams in the newest run of a backup. */

@@ -2,7 +2,7 @@
 
 import { joined } from '../../../chain/heights.js'
 import { confirmStream, decodeGenesis, decodePartitionLink, readErasureFile } from '../../../chain/index.js'
-import { unlessInvalid } from '../archive-source.js'
+import { unlessInvalid } from '../sources/archive-source.js'
 import type { EvidenceKind } from '../../archive/store/layout.js'
 import type { HeightRange, PartitionLink, Proof, StreamId, VerifySignature } from '../../../chain/index.js'
 

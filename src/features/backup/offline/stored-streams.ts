@@ -2,7 +2,7 @@
 import { ArchivedSegment, unlessDamaged } from '../../archive/store/archived-segment.js'
 import { parseSegmentObject, streamPrefix } from '../../archive/store/layout.js'
 import { inParallel } from '../../../base/in-parallel.js'
-import { ArchiveSource } from '../archive-source.js'
+import { ArchiveSource } from '../sources/archive-source.js'
 import type { ObjectStore, StoreOptions } from '../../archive/store/object-store.js'
 import type { ArchiveDamagedError } from '../../../base/errors.js'
 import type { StreamId, VerifySignature } from '../../../chain/index.js'

@@ -9,7 +9,7 @@ import type { HeightRange } from '../../../chain/index.js'
 import type { RecoveryPlan } from '../../../client/admin/recover.js'
 import type { CoreClient } from '../../../client/core-client.js'
 import type { Partition } from '../../../client/partition.js'
-import type { ArchiveSource } from '../archive-source.js'
+import type { ArchiveSource } from '../sources/archive-source.js'
 
 /** The segments of one stream that a restore leaves in the archive, instead of copying them to the nodes. */
 export interface ArchivedPart {

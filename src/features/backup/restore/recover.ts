@@ -9,7 +9,7 @@ import { formerEntries } from './former-entries.js'
 import { skippedBy, STREAMS_AT_ONCE } from './plan.js'
 import type { HeightRange, SegmentId } from '../../../chain/index.js'
 import type { StreamSource } from '../../../client/admin/stream-source.js'
-import type { ArchiveSource } from '../archive-source.js'
+import type { ArchiveSource } from '../sources/archive-source.js'
 import type { StagePlan, Step } from './plan.js'
 import type { RestoredStream, RestoreReport, Restoring, SkippedStream } from './types.js'
 

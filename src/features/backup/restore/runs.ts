@@ -1,9 +1,9 @@
 /** Finds streams in the runs of a backup. */
 import { InvalidArgumentError, InvalidBackupError } from '../../../base/errors.js'
-import { holesOf, isComplete } from '../manifest.js'
+import { holesOf, isComplete } from '../folder/manifest.js'
 import type { StreamId } from '../../../chain/index.js'
-import type { BackupFolder } from '../backup-folder.js'
-import type { BackedUpStream, Manifest } from '../manifest.js'
+import type { BackupFolder } from '../folder/backup-folder.js'
+import type { BackedUpStream, Manifest } from '../folder/manifest.js'
 
 /** A stream as one run of the backup has it, together with that run's manifest. */
 export interface Found {

@@ -1,7 +1,7 @@
 /** Orders the streams of a whole cluster, so that a restore first makes those writable that applications wait for. */
 import { parentOf } from '../../../chain/index.js'
 import type { NamedStream } from '../../../cluster/state/streams.js'
-import type { Manifest } from '../manifest.js'
+import type { Manifest } from '../folder/manifest.js'
 
 /** Up to this many streams are restored in one stage, because stages would only save seconds. */
 const ONE_STAGE_MAX = 64

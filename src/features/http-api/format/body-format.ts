@@ -1,6 +1,6 @@
 /** Turns records into the bodies of responses, and into server-sent events. */
 import { concat, decodeRecord } from '../../../chain/index.js'
-import { JSON_TYPE } from '../../../chain/media-type.js'
+import { JSON_TYPE } from '../../../chain/records/media-type.js'
 import { bufferOf, encodeEnvelope } from './envelope.js'
 import { isJson } from './json-parts.js'
 import type { Settings, StreamRecord } from '../../../chain/index.js'

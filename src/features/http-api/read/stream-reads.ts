@@ -1,6 +1,6 @@
 /** Answers GET and HEAD for a stream. */
 import { InvalidArgumentError } from '../../../base/errors.js'
-import { partitionOfKey } from '../../../chain/partitioner.js'
+import { partitionOfKey } from '../../../chain/records/partitioner.js'
 import { checkPlacedKeys } from '../../../protocols/find/service.js'
 import { BodyFormat, mediaTypeOf } from '../format/body-format.js'
 import { parseOffset } from '../format/offset.js'

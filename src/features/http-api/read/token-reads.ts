@@ -2,7 +2,7 @@
 import { ANONYMOUS } from '../../../access/users.js'
 import { BlockNotFoundError, ErasedError } from '../../../base/errors.js'
 import { concat, encodeProof, parseToken } from '../../../chain/index.js'
-import { JSON_TYPE } from '../../../chain/media-type.js'
+import { JSON_TYPE } from '../../../chain/records/media-type.js'
 import { recordIn } from '../format/body-format.js'
 import { encodeEnvelope } from '../format/envelope.js'
 import { statusOf } from '../problem.js'

@@ -1,7 +1,7 @@
 /** Appends the records of a request that has no producer, and compares a repeat with what was written first. */
 import { LostBlocksError, TrimmedError } from '../../../base/errors.js'
 import { bytesEqual, decodeRecord, FRAME_BYTES_MAX, ID_HEADER, toHex } from '../../../chain/index.js'
-import { partitionOfKey } from '../../../chain/partitioner.js'
+import { partitionOfKey } from '../../../chain/records/partitioner.js'
 import { ANY_HORIZON } from '../../../client/read/stream-reads.js'
 import { HttpError } from '../problem.js'
 import { COUNT_HEADER } from './request-records.js'

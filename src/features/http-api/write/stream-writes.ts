@@ -9,7 +9,7 @@ import {
 import { demandLevel } from '../../../base/level.js'
 import { retry } from '../../../base/retry.js'
 import { HASH_BYTES, hashToId, idToHash } from '../../../chain/index.js'
-import { JSON_TYPE, MEDIA_TYPE_LEVEL } from '../../../chain/media-type.js'
+import { JSON_TYPE, MEDIA_TYPE_LEVEL } from '../../../chain/records/media-type.js'
 import { GATEWAY_PRODUCERS_LEVEL } from '../../../chain/producer.js'
 import { GRACE_MS_DEFAULT } from '../../../client/options.js'
 import { resolveSettings } from '../../../client/stream-settings.js'

@@ -2,7 +2,7 @@
 import { isUtf8 } from 'node:buffer'
 import { InvalidArgumentError } from '../../../base/errors.js'
 import { shown } from '../../../base/options.js'
-import { isMediaType } from '../../../chain/media-type.js'
+import { isMediaType } from '../../../chain/records/media-type.js'
 import { ID_LENGTH_MAX } from '../../../client/write/write-options.js'
 import { headerOf } from '../call.js'
 import type { Call } from '../call.js'

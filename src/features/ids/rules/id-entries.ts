@@ -1,7 +1,7 @@
 /** The digests of ids, and the entries in which an id log stores them. */
 import { decodeRecord, encodeRecord, HASH_BYTES, ID_BYTES_MAX, idToHash, sha256 } from '../../../chain/index.js'
 import { dataViewOf, readUint64, writeUint64 } from '../../../chain/numbers.js'
-import { sha256Into } from '../../../chain/sha256.js'
+import { sha256Into } from '../../../chain/platform/sha256.js'
 import type { Height, StreamId, Timestamp } from '../../../chain/index.js'
 
 export const DIGEST_BYTES = 16

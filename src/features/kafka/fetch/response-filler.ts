@@ -12,7 +12,7 @@ import {
   receivedFrames
 } from '../../../chain/index.js'
 import { countOf } from '../../../chain/heights.js'
-import { BATCH_HEADER_BYTES } from '../../../chain/kafka-records.js'
+import { BATCH_HEADER_BYTES } from '../../../chain/packs/kafka-records.js'
 import { compressBatches, emptyBatch, markAppendTime, nativeBatches, recodeBatch, toBatches } from '../wire/batch.js'
 import { ResponseMemory } from './response-memory.js'
 import type { Height } from '../../../chain/index.js'

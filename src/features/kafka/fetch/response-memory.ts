@@ -3,7 +3,7 @@
  * memory for each response would cost more than the conversion: the system has to map it, and the garbage collector has
  * to free it.
  */
-import { allocate } from '../../../chain/native.js'
+import { allocate } from '../../../chain/platform/native.js'
 import type { Session } from '../session.js'
 
 /**

@@ -1,7 +1,13 @@
 /** Finds out which records the batches of a read contain, and reduces the batches to the acquired records. */
 import { countOf, joined, runsOf } from '../../../chain/heights.js'
 import { Codec, concat } from '../../../chain/index.js'
-import { BATCH_HEADER_BYTES, CRC_END, finishBatch, LENGTH_END, RecordReader } from '../../../chain/kafka-records.js'
+import {
+  BATCH_HEADER_BYTES,
+  CRC_END,
+  finishBatch,
+  LENGTH_END,
+  RecordReader
+} from '../../../chain/packs/kafka-records.js'
 import { CODEC_BITS, compressBatches } from '../wire/batch.js'
 import { decompressRecords } from '../wire/compression.js'
 import { splitByRuns } from './record-locks.js'

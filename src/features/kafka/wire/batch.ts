@@ -25,8 +25,8 @@ import {
   RecordReader,
   Scratch,
   TIME_SPAN_MS_MAX
-} from '../../../chain/kafka-records.js'
-import { compressLz4, compressZstd } from '../../../chain/codecs.js'
+} from '../../../chain/packs/kafka-records.js'
+import { compressLz4, compressZstd } from '../../../chain/packs/codecs.js'
 import { decompressRecords } from './compression.js'
 import { KAFKA, KafkaError } from './errors.js'
 import { formatCount } from '../../../base/format-count.js'

@@ -1,11 +1,11 @@
 /** Decompresses record batches. Each decoder stops at a limit, since a few bytes can stand for gigabytes. */
 import { gunzipSync } from 'node:zlib'
 import { snappyUncompressor } from 'hysnappy'
-import { decompressZstd, natively, zstdWindowWork } from '../../../chain/codecs.js'
+import { decompressZstd, natively, zstdWindowWork } from '../../../chain/packs/codecs.js'
 import { Codec, concat, dataViewOf, LARGE_FRAME_BYTES_MAX } from '../../../chain/index.js'
-import { nativeCodecs } from '../../../chain/native.js'
+import { nativeCodecs } from '../../../chain/platform/native.js'
 import { KAFKA, KafkaError } from './errors.js'
-import type { Decompressed } from '../../../chain/native.js'
+import type { Decompressed } from '../../../chain/platform/native.js'
 
 /** the maximum number of bytes of a batch's records after decompression */
 export const UNPACKED_BYTES_MAX = LARGE_FRAME_BYTES_MAX

@@ -1,7 +1,7 @@
 /** Computes what a pipeline writes for a block, and to which partition. By default, it copies the block's content. */
 import { InvalidArgumentError } from '../../../base/errors.js'
 import { bytesEqual, idOfRecord } from '../../../chain/index.js'
-import { partitionOfRecord, partitionOfSequence } from '../../../chain/partitioner.js'
+import { partitionOfRecord, partitionOfSequence } from '../../../chain/records/partitioner.js'
 import { bytesFor } from '../../../client/write/block-data.js'
 import { copiedRecord } from '../../../client/write/copied-record.js'
 import { changedCopyOf, untypedDataOf } from '../../../client/write/typed-values.js'

@@ -4,7 +4,7 @@
  */
 import { InvalidArgumentError } from '../../../base/errors.js'
 import { partitionCountOf, wholeNameOf } from '../../../chain/index.js'
-import { partitionOfRecord } from '../../../chain/partitioner.js'
+import { partitionOfRecord } from '../../../chain/records/partitioner.js'
 import { ANY_HORIZON } from '../../../client/read/stream-reads.js'
 import { howToGet } from '../../../protocols/find/service.js'
 import type { Height } from '../../../chain/index.js'

@@ -20,7 +20,7 @@ import {
   recoveryThatLost,
   startHeightOf
 } from '../../../chain/index.js'
-import { UTF_8 } from '../../../chain/block-text.js'
+import { UTF_8 } from '../../../chain/records/block-text.js'
 import { SurvivorBatch } from '../../../client/read/survivor-batch.js'
 import { onlyGiven } from '../../../base/undefined-options.js'
 import type { Height } from '../../../chain/index.js'

@@ -4,7 +4,7 @@ import { IdConflictError, InvalidArgumentError, KeyConflictError, TrimmedError }
 import { listOf } from '../../../base/options.js'
 import { concat, decodeRecord, fromText, sha256, toHex, toText } from '../../../chain/index.js'
 import { closeLimit } from '../../../client/closing.js'
-import { partitionOfKey } from '../../../chain/partitioner.js'
+import { partitionOfKey } from '../../../chain/records/partitioner.js'
 import { recordKey } from '../../../client/validators.js'
 import { bytesFor } from '../../../client/write/block-data.js'
 import { checkUpdate } from '../../../client/write/typed-values.js'

@@ -1,5 +1,5 @@
 import { HASH_BYTES, sha256Into } from '../../../chain/index.js'
-import { quickBytes } from '../../../chain/native.js'
+import { quickBytes } from '../../../chain/platform/native.js'
 
 /** the number of 32-bit words of a key's SHA-256 that the table keeps */
 const HASH_WORDS = 4

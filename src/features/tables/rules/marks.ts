@@ -12,7 +12,7 @@ import {
   Survivor,
   survivorBytesOf
 } from '../../../chain/index.js'
-import { allocate } from '../../../chain/native.js'
+import { allocate } from '../../../chain/platform/native.js'
 import { KeyTable } from './key-table.js'
 import type { Codec, CompactionPlan, Frame, Height } from '../../../chain/index.js'
 

@@ -18,7 +18,7 @@ import {
 } from '../../../chain/pb/options.pb.js'
 import { COMMIT_BYTES_MAX, commitBytesOf } from '../rules/limits.js'
 import { Delivery } from '../../groups/client/delivery.js'
-import { partitionOfRecord } from '../../../chain/partitioner.js'
+import { partitionOfRecord } from '../../../chain/records/partitioner.js'
 import { bytesFor } from '../../../client/write/block-data.js'
 import { partsOf } from '../../../client/partitions/partitions.js'
 import { partitionNumber } from '../../../client/validators.js'

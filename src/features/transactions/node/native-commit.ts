@@ -25,7 +25,7 @@ import { COMMIT_BYTES_MAX, commitBytesOf, stagedFrameBytesMax } from '../rules/l
 import { Refusal } from '../rules/refusal.js'
 import { idOfKey, nativeKey } from '../rules/transaction-state.js'
 import { checkSignatures, checkSigningTimes } from '../../../node/services/signature-checks.js'
-import { signingTimesOf } from '../../../chain/record-signature.js'
+import { signingTimesOf } from '../../../chain/records/record-signature.js'
 import type { Access } from '../../../access/access.js'
 import type { Clock } from '../../../base/clock.js'
 import type { Frame, Height, StreamId } from '../../../chain/index.js'

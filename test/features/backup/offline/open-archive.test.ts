@@ -23,7 +23,7 @@ import {
   toText,
   verifyProof
 } from '../../../../src/chain/index.js'
-import { ArchiveSource } from '../../../../src/features/backup/archive-source.js'
+import { ArchiveSource } from '../../../../src/features/backup/sources/archive-source.js'
 import { openArchive } from '../../../../src/features/backup/offline/index.js'
 import { expectFailure } from '../../archive/expect-failure.js'
 import { upload } from '../../archive/objects.js'

@@ -4,7 +4,7 @@
  */
 import { firstIndex } from '../../../../base/first-index.js'
 import { ANY_HASH } from '../../../../storage/segments/key-files.js'
-import type { Selector, Term } from '../../../../chain/selector.js'
+import type { Selector, Term } from '../../../../chain/records/selector.js'
 import type { KeyBuckets } from '../../../../storage/segment-store.js'
 
 /** Is yielded instead of an ordinal after many jumps, so that the caller can let other work run, or give up. */

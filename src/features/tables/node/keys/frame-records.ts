@@ -4,7 +4,7 @@
  */
 import { LRUCache } from 'lru-cache'
 import { CorruptSegmentError } from '../../../../base/errors.js'
-import { saltBytesOf } from '../../../../chain/frame-layout.js'
+import { saltBytesOf } from '../../../../chain/frames/frame-layout.js'
 import {
   BlockCursor,
   BlockKind,
@@ -17,12 +17,12 @@ import {
   survivorBytesOf,
   verifyFrameWithHashes
 } from '../../../../chain/index.js'
-import { RecordTerms } from '../../../../chain/selector.js'
+import { RecordTerms } from '../../../../chain/records/selector.js'
 import { indexedRecordAt } from './index-pairs.js'
 import { allocateShared } from '../../../../chain/bytes.js'
 import type { Readable } from '../../../../actors/sealed/readable.js'
 import type { Frame, Height, Sequence, Timestamp } from '../../../../chain/index.js'
-import type { SelectorLookup } from '../../../../chain/selector.js'
+import type { SelectorLookup } from '../../../../chain/records/selector.js'
 import type { FoundRecord } from '../../../../protocols/find/service.js'
 
 /** memory for what is kept of verified frames, and the estimated memory of an entry besides its arrays */

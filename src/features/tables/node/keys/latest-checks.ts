@@ -1,11 +1,11 @@
 /** Checks the conditions `ifHeight` and `ifAbsent` of one frame, which depend on the latest records of keys. */
 import { InvalidArgumentError, KeyConflictError } from '../../../../base/errors.js'
 import { isTombstone, keyOfRecord, Survivor } from '../../../../chain/index.js'
-import { keyTerm, SELECTORS_LEVEL } from '../../../../chain/selector.js'
+import { keyTerm, SELECTORS_LEVEL } from '../../../../chain/records/selector.js'
 import type { SegmentOwner } from '../../../../actors/shard/segment-owner.js'
 import type { CatenaryError } from '../../../../base/errors.js'
 import type { Height } from '../../../../chain/index.js'
-import type { Term } from '../../../../chain/selector.js'
+import type { Term } from '../../../../chain/records/selector.js'
 import type { AppendRequest } from '../../../../protocols/append/service.js'
 import type { KeySearch } from './key-search.js'
 import type { MatchingRecord, OpenRecords } from './open-records.js'

@@ -1,11 +1,11 @@
 /** Finds records in a master's open segment, including uncommitted ones. Use an object only within one turn. */
 import { BlockCursor, parseFrame } from '../../../../chain/index.js'
-import { matches, RecordTerms } from '../../../../chain/selector.js'
+import { matches, RecordTerms } from '../../../../chain/records/selector.js'
 import { candidatesOf, hashSelector, STILL_SEARCHING } from './candidates.js'
 import { indexedRecordAt } from './index-pairs.js'
 import type { Readable } from '../../../../actors/sealed/readable.js'
 import type { Block, Frame, Height } from '../../../../chain/index.js'
-import type { Selector } from '../../../../chain/selector.js'
+import type { Selector } from '../../../../chain/records/selector.js'
 import type { SeekOrdinal } from './candidates.js'
 
 export type MatchingRecord = Pick<Block, 'height' | 'data'>

@@ -2,8 +2,8 @@
 import { InvalidArgumentError } from '../../../../base/errors.js'
 import { fromHex, toHex } from '../../../../chain/index.js'
 import { REQUEST_TERMS_MAX } from '../../../../chain/pb/options.pb.js'
-import { countTerms } from '../../../../chain/selector.js'
-import type { Selector } from '../../../../chain/selector.js'
+import { countTerms } from '../../../../chain/records/selector.js'
+import type { Selector } from '../../../../chain/records/selector.js'
 import type { FindRequest } from '../../../../protocols/find/service.js'
 
 type SelectorFields = Pick<FindRequest, 'key' | 'selector'>

@@ -1,0 +1,70 @@
+import { appendableRecordOf, jsonOfValue, textOfHeaders, textOfKey, textOfPart } from '../records/block-text.js'
+import { authorOf } from '../records/record-signature.js'
+import type { Height, Timestamp } from '../numbers.js'
+import type { ChainedBlock } from './proof-blocks.js'
+import type { StreamRecord } from '../records/records.js'
+import type { StreamId } from '../ids.js'
+
+/** A block of a verified proof. It is read like the block of a stream. `data` aliases the proof's memory. */
+export class ProvenBlock implements ChainedBlock {
+  /** `<segment>.<hash>` */
+  readonly token: string
+  readonly height: Height
+  /** microseconds since 1970, by the master's clock */
+  readonly timestamp: Timestamp
+  /** id of the producer */
+  readonly producer: Uint8Array
+  readonly data: Uint8Array
+  readonly #isRecord: boolean
+  readonly #partition: StreamId
+
+  /** @internal */
+  constructor (block: ChainedBlock, isRecord: boolean, partition: StreamId) {
+    this.token = block.token
+    this.height = block.height
+    this.timestamp = block.timestamp
+    this.producer = block.producer
+    this.data = block.data
+    this.#isRecord = isRecord
+    this.#partition = partition
+  }
+
+  /** the peer id of the key that has signed this record for its partition; undefined without a valid signature */
+  get author (): string | undefined {
+    return this.#isRecord ? authorOf(this.data, this.#partition) : undefined
+  }
+
+  /** when the block was written, by the master's clock */
+  get date (): Date {
+    return new Date(this.timestamp / 1000)
+  }
+
+  /** Returns the data, or a record's value, as text. @throws {InvalidArgumentError} if it isn't UTF-8 */
+  text (): string {
+    return textOfPart(this.#value(), this.height)
+  }
+
+  /** Parses the data, or a record's value; null for a tombstone. @throws {InvalidArgumentError} if it isn't JSON */
+  json<T = unknown> (): T | null {
+    return jsonOfValue(this.#value(), this.height) as T | null
+  }
+
+  /** Returns the record's key as text, if it has a key. @throws {InvalidArgumentError} if the key isn't UTF-8 */
+  key (): string | undefined {
+    return textOfKey(this.#isRecord ? this.record() : undefined, this.height)
+  }
+
+  /** Returns the last value of each of the record's headers as text, by the header's name. */
+  headers (): Record<string, string | undefined> {
+    return textOfHeaders(this.#isRecord ? this.record() : undefined)
+  }
+
+  /** Returns the record's key, headers and value as bytes. @throws {MalformedRecordError} in a stream of bytes */
+  record (): StreamRecord {
+    return appendableRecordOf(this.data)
+  }
+
+  #value (): Uint8Array | undefined {
+    return this.#isRecord ? this.record().value : this.data
+  }
+}

@@ -1,0 +1,137 @@
+import { ArchivedSegment } from '../../archive/store/archived-segment.js'
+import { sealNameOf } from '../../archive/store/layout.js'
+import { writeSegmentObject } from '../../archive/store/write-segment-object.js'
+import { systemClock } from '../../../base/clock.js'
+import { ArchiveDamagedError, CorruptSegmentError, InvalidBackupError } from '../../../base/errors.js'
+import { hasDataIn, rangesWithin, withoutData } from '../../../chain/index.js'
+import { decodeSegmentHeader, SEGMENT_HEADER_BYTES_MAX } from '../../../storage/segments/segment-header.js'
+import { readParts, writePart } from './open-parts.js'
+import type { SegmentObject } from '../../archive/store/layout.js'
+import type { ListedObject } from '../../archive/store/object-store.js'
+import type { Run } from '../../../chain/heights.js'
+import type { StreamId } from '../../../chain/index.js'
+import type { BackupFolder } from './backup-folder.js'
+import type { FramePiece } from './open-parts.js'
+import type { OpenPart } from './stream-files.js'
+
+/**
+ * Destroys the data of erased blocks in the files of a stream, which all runs share, so that restoring an earlier run
+ * can't bring the data back. This includes the files that an interrupted run has left.
+ *
+ * @param runs - the ranges of heights whose data is destroyed. They have nothing to do with the runs of the backup
+ * @param damaged - whether a file that is too damaged to be rewritten is reported or deleted. If no run will copy the
+ *   stream again, deleting the file is the only remedy
+ * @param isCompanion - true if the files are those of a companion, which has the survivors of another stream's
+ *   compaction. `runs` are then heights in that compacted stream
+ * @throws {InvalidBackupError} naming a damaged file
+ */
+export async function eraseInFiles (
+  folder: BackupFolder,
+  stream: StreamId,
+  runs: readonly Run[],
+  damaged: 'report' | 'delete',
+  isCompanion = false
+): Promise<void> {
+  if (runs.length === 0) {
+    return
+  }
+  const { objects, parts, unfinished } = await folder.files(stream)
+  await folder.remove(unfinished)
+  const seals = await folder.seals(stream)
+  const heights = new Map(seals.all.map(({ certificate: { segment, hash, end } }) => [
+    sealNameOf(hash),
+    { from: seals.naming(segment)?.certificate.end ?? 0, end }
+  ]))
+  const mayHaveData = ({ from, end } = { from: 0, end: Infinity }): boolean =>
+    isCompanion || rangesWithin(runs, from, end).length > 0
+  const replace = async (file: ListedObject, copying: Promise<boolean>): Promise<void> => {
+    const isReplaced = await copying.catch((err: unknown) => {
+      const isOfObject = err instanceof ArchiveDamagedError || err instanceof CorruptSegmentError
+      const reported = isOfObject ? folder.damaged(file.key, err.reason) : err
+      if (damaged === 'report' || !(reported instanceof InvalidBackupError)) {
+        throw reported
+      }
+      return true
+    })
+    await folder.remove(isReplaced ? [file] : [])
+  }
+
+  for (const object of objects.filter(({ seal }) => mayHaveData(heights.get(seal)))) {
+    await replace(object, copyObject(folder, object, runs, isCompanion))
+  }
+  for (const part of parts.filter(part => mayHaveData(part))) {
+    await replace(part, copyPart(folder, stream, part, runs, isCompanion))
+  }
+}
+
+/**
+ * Writes a copy of an object without the erased data. Returns false, and writes nothing, if the object has no such
+ * data.
+ */
+async function copyObject (
+  folder: BackupFolder,
+  object: SegmentObject,
+  due: readonly Run[],
+  isCompanion: boolean
+): Promise<boolean> {
+  const { store, verify } = folder
+  // The segment is described by the object's own header, because it may no longer be in any run.
+  const header = await store.get(object.key, {
+    range: { from: 0, to: Math.min(object.bytes, SEGMENT_HEADER_BYTES_MAX) }
+  })
+  const segment = decodeSegmentHeader(Buffer.from(header ?? []), object.key)
+  const old = await ArchivedSegment.open(store, object, segment, verify)
+  if (isCompanion ? !await hasData(old.verifiedChunks(), due, true) : old.notErased(due).length === 0) {
+    return false
+  }
+  const { genesisBytes, seal: { certificate } } = old
+  await folder.retrying(async () =>
+    await writeSegmentObject(store, {
+      segment,
+      genesisBytes,
+      certificate,
+      frames: () => old.frames(),
+      due,
+      clock: systemClock
+    })
+  )
+
+  return true
+}
+
+/**
+ * Writes a copy of a part (a file of an open segment) without the erased data. Returns false, and writes nothing, if
+ * the part has no such data.
+ */
+async function copyPart (
+  folder: BackupFolder,
+  stream: StreamId,
+  part: OpenPart,
+  due: readonly Run[],
+  isCompanion: boolean
+): Promise<boolean> {
+  if (!await hasData(readParts(folder, [part]), due, isCompanion)) {
+    return false
+  }
+  await writePart(folder, stream, part, 'frames', async function* () {
+    for await (const { bytes } of readParts(folder, [part])) {
+      yield withoutData(bytes, due, isCompanion)
+    }
+  })
+
+  return true
+}
+
+async function hasData (
+  pieces: AsyncIterable<FramePiece>,
+  due: readonly Run[],
+  isCompanion: boolean
+): Promise<boolean> {
+  for await (const { frames } of pieces) {
+    if (frames.some(frame => hasDataIn(frame, due, isCompanion))) {
+      return true
+    }
+  }
+
+  return false
+}

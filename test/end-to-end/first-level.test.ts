@@ -30,7 +30,7 @@ async function untilReady ({ http }: Node): Promise<void> {
 async function ordersOf (client: Client): Promise<string[]> {
   const blocks = await collect((await client.openStream('orders')).stream({ fresh: true }))
 
-  return blocks.map(block => block.text()!)
+  return blocks.map(block => block.text())
 }
 
 /** Resolves with a node's level once the node is ready. */

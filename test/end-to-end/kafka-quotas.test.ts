@@ -1,6 +1,4 @@
 import { expect } from 'chai'
-import { KAFKA } from '../../src/features/kafka/wire/errors.js'
-import { eventually } from '../cluster/eventually.js'
 import { VirtualCluster } from '../cluster/virtual-cluster.js'
 import { errorsIn, quotaChange } from '../features/kafka/acl-client.js'
 import { batchOf, recordsOf } from '../features/kafka/raw-client.js'

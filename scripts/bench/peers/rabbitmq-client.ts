@@ -2,7 +2,6 @@ import { InFlight } from './in-flight.js'
 import { connectRabbit, createRabbitStream, rabbitLibrary } from './rabbitmq-library.js'
 import type { Connection, Following, OnRecord, OpenConnection, Producer } from '../load/connection.js'
 import type { RabbitClient } from './rabbitmq-library.js'
-import type { RabbitTarget } from './rabbitmq.js'
 
 /** the default of the makers' client for Java */
 const IN_FLIGHT = 10_000
@@ -13,6 +12,10 @@ const FLUSH_BYTES = 512 * 1024
  * fast, but with more, it hands out some records in the wrong order.
  */
 const CREDIT = 10
+
+export interface RabbitTarget {
+  readonly ports: readonly number[]
+}
 
 export const open: OpenConnection<RabbitTarget> = async ({ ports }): Promise<Connection> => {
   const { Offset, creditsOnChunkReceived } = rabbitLibrary()

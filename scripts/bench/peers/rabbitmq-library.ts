@@ -31,7 +31,7 @@ export interface RabbitClient {
 interface RabbitLibrary {
   connect(options: object): Promise<RabbitClient>
   readonly Offset: Record<'first' | 'next', () => unknown>
-  creditsOnChunkReceived(initial: number, step: number): unknown
+  readonly creditsOnChunkReceived: (initial: number, step: number) => unknown
 }
 
 /** Installs the client if necessary. */

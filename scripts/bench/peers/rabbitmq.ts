@@ -7,6 +7,7 @@ import { connectRabbit, createRabbitStream, RABBIT_CLIENT } from './rabbitmq-lib
 import { isInstalled, ServerProcess, versionOf } from './server-process.js'
 import type { Producer } from '../load/connection.js'
 import type { Drive } from './leader-kills.js'
+import type { RabbitTarget } from './rabbitmq-client.js'
 import type { RabbitClient, RabbitPlace } from './rabbitmq-library.js'
 import type { RunningSubject, Subject } from './subject.js'
 
@@ -14,11 +15,6 @@ const SERVER = 'rabbitmq-server'
 /** how long an append waits for its acknowledgement while the leader is killed, before it is repeated */
 const ANSWER_MS = 100
 const PLUGINS = '[rabbitmq_stream].\n'
-
-/** What `rabbitmq-client.ts` connects to. */
-export interface RabbitTarget {
-  readonly ports: readonly number[]
-}
 
 interface Ports {
   readonly stream: readonly number[]

@@ -71,13 +71,13 @@ export async function withKafka<T> (
 /**
  * Installs a package of npm into the cache unless it is there, and returns the folder.
  *
- * @param beside - further packages as `NAME@VERSION`, which must share their dependencies with this one
+ * @param companions - further packages as `NAME@VERSION`, which must share their dependencies with this one
  */
-export function npmPackage (name: string, version: string, ...beside: readonly string[]): string {
+export function npmPackage (name: string, version: string, ...companions: readonly string[]): string {
   const prefix = join(CACHE, `${name}-${version}`)
   const folder = join(prefix, 'node_modules', name)
   if (!existsSync(folder)) {
-    const packages = [`${name}@${version}`, ...beside]
+    const packages = [`${name}@${version}`, ...companions]
     execFileSync('npm', ['install', '--prefix', prefix, '--ignore-scripts', '--no-audit', ...packages], {
       stdio: 'pipe'
     })

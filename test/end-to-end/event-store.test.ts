@@ -208,6 +208,15 @@ describe('an event store', () => {
   })
 
   describe('with a list', () => {
+    it('leads from plain objects to records with JSON', async () => {
+      const shop = await create()
+      const messageOf = async (item: object): Promise<string> =>
+        (await failureOf(shop.append([item, item] as never))).message
+
+      expect(await messageOf({ item: 'book' })).to.contain('pass { value: JSON.stringify(object) }')
+      expect(await messageOf({ value: { item: 'book' } })).to.contain('call JSON.stringify first')
+    })
+
     it('returns all tokens, proves them, and answers a repeat with the first one', async () => {
       const shop = await create({ partitions: 3 })
       const list = [event('a', 'ada', 'placed'), event('a', 'ada', 'paid')]

@@ -86,7 +86,10 @@ function otherBytes (data: unknown): Uint8Array {
   const view = ArrayBuffer.isView(data) ? data : undefined
   const buffer = view?.buffer ?? data
   if (!isArrayBuffer(buffer)) {
-    throw new InvalidArgumentError(`data is ${shown(data)}, not bytes (any view of them, or an ArrayBuffer) or text`)
+    const advice = typeof data === 'object' && data !== null ? '. To store it as JSON, call JSON.stringify first' : ''
+    throw new InvalidArgumentError(
+      `data is ${shown(data)}, not bytes (any view of them, or an ArrayBuffer) or text${advice}`
+    )
   }
   try {
     // A new view is created even for a `Uint8Array`, because only the constructor detects a buffer that was transferred
@@ -122,7 +125,10 @@ function recordBytesOf (data: BlockData): Uint8Array {
   if (!isRecordData(data)) {
     const unknown = fieldsOf(data).find(name => !RECORD_FIELDS.includes(name))
     if (unknown != null) {
-      throw new InvalidArgumentError(`data: unknown field ${unknown} in a record: expected ${RECORD_FIELDS.join(', ')}`)
+      throw new InvalidArgumentError(
+        `data: unknown field ${unknown} in a record: expected ${RECORD_FIELDS.join(', ')}. ` +
+          'To store an object, pass { value: JSON.stringify(object) }'
+      )
     }
     if (!ArrayBuffer.isView(data) && !isArrayBuffer(data)) {
       throw new InvalidArgumentError(

@@ -7,7 +7,7 @@ import { changedCalls } from '../client/changed-connector.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { restoredCluster } from '../cluster/restored-cluster.js'
 import { VirtualCluster } from '../cluster/virtual-cluster.js'
-import type { RecordData, Stream, StreamBlock, StreamSettings } from '../../src/api/surface.js'
+import type { RecordData, Stream, StreamBlock, StreamSettings, Where } from '../../src/api/surface.js'
 import type { FindAnswer, FindRequest } from '../../src/protocols/find/service.js'
 
 const ADA = { headers: { customer: 'ada' } }
@@ -391,6 +391,19 @@ describe('an event store', () => {
       const shop = await reader.openStream((await create()).id)
 
       expect(await failureOf(textsOf(shop.stream({ where: ADA })))).to.include({ name: 'UnconfirmedError' })
+    })
+
+    it("doesn't let the master cut a long result short with an end that is too low", async () => {
+      const written = await create({ segmentBytes: 4 << 20 })
+      await written.append(keysFor(1_100).map(() => event('long')))
+      await written.append(event('short'))
+      await cluster.caughtUp(client, written)
+      await using reader = watched(({ fresh }, answer) => fresh && answer.hasMore ? { ...answer, end: 1_030 } : answer)
+      const shop = await reader.openStream(written.id)
+      const count = async (where: Where): Promise<number> => (await textsOf(shop.stream({ where }))).length
+
+      expect(await count(ADA)).to.equal(1_101)
+      expect(await Promise.all([count({ key: 'long' }), count({ key: 'short' })])).to.deep.equal([1_100, 1])
     })
 
     it('never takes a missing or empty selector for all records', async () => {

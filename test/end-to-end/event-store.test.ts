@@ -477,3 +477,40 @@ describe('an event store', () => {
     })
   })
 })
+
+describe('a running read with where', () => {
+  let cluster: VirtualCluster
+
+  before(async () => {
+    cluster = await VirtualCluster.start(4)
+  })
+  after(async () => {
+    await cluster.stop()
+  })
+
+  it('fails after a recovery if it has returned lost records, and continues otherwise', async () => {
+    const client = await cluster.operator()
+    const shop = await client.createStream('shop', { indexedHeaders: ['customer'], replication: 1 })
+    await shop.append([...keysFor(1_100).map(key => event(key)), event('lost', 'alan')])
+    const betweenPages = shop.stream({ where: ADA })
+    const beforeFollowing = shop.stream({ where: ALAN, follow: true, limit: 2 })
+    const following = shop.stream({ key: 'lost', follow: true, limit: 2 })
+    await Promise.all([betweenPages.next(), beforeFollowing.next(), following.next()])
+    const followed = failureOf(textsOf(following))
+    const unaffected = textsOf(shop.stream({ key: 'new', follow: true, limit: 1 }))
+    await cluster.sleep(1_000)
+
+    const { peerId } = (await shop.info()).segments[0]!.shards[0]!
+    cluster.killNode(cluster.indexOf(peerId))
+    await client.cluster.remove(peerId, { force: true, acceptLoss: true })
+    const { id, resumeAt } = (await client.recoverStream('shop', { acceptLoss: true })).recovery!
+    const reopened = await (await cluster.operator()).openStream('shop')
+    await reopened.append([event('new', 'alan'), event('lost')])
+
+    const lost = { name: 'LostBlocksError', recovery: id, cut: 0, resumeAt }
+    expect(await failureOf(textsOf(betweenPages))).to.include(lost)
+    expect(await failureOf(textsOf(beforeFollowing))).to.include(lost)
+    expect(await followed).to.include(lost)
+    expect(await unaffected).to.deep.equal(['new'])
+  })
+})

@@ -180,6 +180,10 @@ export class PartitionReads {
     return typeof from === 'number' ? from : this.#ask(signal, async signal => this.#readsWith().heightOf(from, signal))
   }
 
+  async hadOnlyControlBlocks (from: Height, to: Height, signal: AbortSignal): Promise<boolean> {
+    return await this.#readsWith().hadAll(from, to, signal)
+  }
+
   async checkIsHeight (height: Height, signal: AbortSignal | undefined): Promise<void> {
     const isFar = (segment: DescribedSegment | undefined): boolean =>
       height > (segment?.descriptor.baseHeight ?? 0) + HEIGHTS_AHEAD_MAX

@@ -406,6 +406,16 @@ describe('an event store', () => {
       expect(await Promise.all([count({ key: 'long' }), count({ key: 'short' })])).to.deep.equal([1_100, 1])
     })
 
+    it('resumes after a trim of only the records that it has read', async () => {
+      const shop = await create()
+      await shop.append([event('a'), event('b')])
+      await shop.trim({ before: 'end' })
+      await shop.append(event('c'))
+
+      expect(await textsOf(shop.stream({ where: ADA, from: 2 }))).to.deep.equal(['c'])
+      expect(await failureOf(textsOf(shop.stream({ where: ADA, from: 1 })))).to.include({ name: 'TrimmedError' })
+    })
+
     it('never takes a missing or empty selector for all records', async () => {
       const shop = await create()
       await shop.append(event('a'))

@@ -7,7 +7,7 @@ import { changedCalls } from '../client/changed-connector.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { restoredCluster } from '../cluster/restored-cluster.js'
 import { VirtualCluster } from '../cluster/virtual-cluster.js'
-import type { RecordData, Stream, StreamBlock, StreamSettings, Where } from '../../src/api/surface.js'
+import type { RecordData, Stream, StreamBlock, StreamOptions, StreamSettings, Where } from '../../src/api/surface.js'
 import type { FindAnswer, FindRequest } from '../../src/protocols/find/service.js'
 
 const ADA = { headers: { customer: 'ada' } }
@@ -404,6 +404,19 @@ describe('an event store', () => {
 
       expect(await count(ADA)).to.equal(1_101)
       expect(await Promise.all([count({ key: 'long' }), count({ key: 'short' })])).to.deep.equal([1_100, 1])
+    })
+
+    it('accepts and refuses the same ranges as a scan', async () => {
+      const shop = await create()
+      const { tokens } = await shop.append([event('a'), event('b'), event('c')])
+      const outcomeOf = async (options: StreamOptions): Promise<string> =>
+        await textsOf(shop.stream({ ...options, until: 1 })).then(String, ({ name }: Error) => name)
+      const starts = [{ from: 'end' }, { from: new Date(cluster.now() + 1_000) }, { from: tokens[2] }, { after: tokens[1] }]
+      const expected = ['', '', 'InvalidArgumentError', 'InvalidArgumentError']
+
+      expect(await Promise.all(starts.map(outcomeOf))).to.deep.equal(expected)
+      expect(await Promise.all(starts.map(async start => await outcomeOf({ ...start, where: ADA }))))
+        .to.deep.equal(expected)
     })
 
     it('resumes after a trim of only the records that it has read', async () => {

@@ -429,6 +429,17 @@ describe('an event store', () => {
       expect(await failureOf(textsOf(shop.stream({ where: ADA, from: 1 })))).to.include({ name: 'TrimmedError' })
     })
 
+    it('names the setting for headers if the stream has no index at all', async () => {
+      const shop = await create({ indexedHeaders: [], content: 'records' })
+      const where = [ADA, { headers: { customer: 'alan', tag: 'x' } }]
+      const calls = [textsOf(shop.stream({ where })), shop.append(event('a'), { ifNone: { where } })]
+      const failures = await Promise.all(calls.map(async call => await failureOf(call)))
+
+      for (const { message } of failures) {
+        expect(message).to.contain(`catenary stream alter ${shop.name} --indexed-headers customer,tag`)
+      }
+    })
+
     it('never takes a missing or empty selector for all records', async () => {
       const shop = await create()
       await shop.append(event('a'))

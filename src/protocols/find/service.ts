@@ -13,14 +13,20 @@ export function fingerprintOf ({ records, hasMore }: Pick<FindAnswer, 'records' 
 
 /**
  * @param mayGetOne - whether `alter` would add a key index; undefined if that is unknown
+ * @param selector - what the caller wants to find. The remedy also indexes its headers
  * @throws {InvalidArgumentError} with the remedy, unless the stream has a key index
  */
-export function checkKeyIndex (settings: Settings, mayGetOne?: () => boolean): void {
-  if (settings.keyIndex !== true) {
-    throw new InvalidArgumentError(
-      `Stream ${wholeNameOf(settings)} has no key index. ${howToGet('--key-index', settings, mayGetOne?.())}`
-    )
+export function checkKeyIndex (settings: Settings, mayGetOne?: () => boolean, selector: Selector = []): void {
+  if (settings.keyIndex === true) {
+    return
   }
+  const names = [...new Set(selector.flat().flatMap(({ header }) => header ?? []))]
+  const mayIndexAll = names.length > 0 && whyNotIndexedHeaders({ indexedHeaders: names, keyIndex: true }) == null
+  const flag = mayIndexAll ? `--indexed-headers ${names.join()}` : '--key-index'
+
+  throw new InvalidArgumentError(
+    `Stream ${wholeNameOf(settings)} has no key index. ${howToGet(flag, settings, mayGetOne?.())}`
+  )
 }
 
 /** Returns an error with the remedy if a selector has a header that the stream doesn't index; undefined otherwise. */
@@ -54,7 +60,7 @@ export function checkPlacedKeys (partitions: ReadonlyArray<{ readonly settings: 
 }
 
 /** Returns the remedy for a missing setting. @param mayAlter - whether `alter` would accept it; undefined if unknown */
-export function howToGet (flag: '--key-index' | '--compact', settings: Settings, mayAlter?: boolean): string {
+export function howToGet (flag: string, settings: Settings, mayAlter?: boolean): string {
   const name = wholeNameOf(settings)
   const alter = `catenary stream alter ${name} ${flag}`
   const copy = `catenary stream create NEW ${flag}, and then catenary pipe ${name} NEW --name copy`

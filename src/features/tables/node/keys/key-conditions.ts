@@ -52,8 +52,9 @@ export class KeyConditions {
    * {@link BusyError}; and what `SegmentOwner.append` throws
    */
   async append (first: SegmentOwner, request: JudgedAppend): Promise<ShardAppendResult> {
-    const { stream } = request
-    checkKeyIndex(first.descriptor.settings, () => mayGetKeyIndex(this.#options, stream))
+    const { stream, ifNone = [] } = request
+    const clauses = ifNone.flatMap(({ selector }) => selector)
+    checkKeyIndex(first.descriptor.settings, () => mayGetKeyIndex(this.#options, stream), clauses)
     const checks = [new LatestChecks(request, this.#options), new SelectorChecks(request, this.#options)]
 
     for (let owner = first, attempt = 1;; attempt++) {

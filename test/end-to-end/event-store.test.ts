@@ -440,6 +440,14 @@ describe('an event store', () => {
       }
     })
 
+    it('refuses the position of a stream with more partitions in a condition', async () => {
+      const shop = await create()
+      await shop.append(event('a'))
+      const failure = await failureOf(shop.append(event('b'), { ifNone: { where: ADA, from: '0:1,3:1' } }))
+
+      expect(failure.message).to.contain('has no partition 3')
+    })
+
     it('never takes a missing or empty selector for all records', async () => {
       const shop = await create()
       await shop.append(event('a'))

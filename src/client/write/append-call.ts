@@ -71,9 +71,16 @@ export function partitionOfCall ({ blocks, hasRecords, hasId }: AppendCall, coun
 
 /**
  * @param partition - the partition, among `count`, that gets the records; undefined if any partition may get them
- * @throws {InvalidArgumentError} if other partitions could have records that match the call's `ifNone`
+ * @throws {InvalidArgumentError} if other partitions could have records that match the call's `ifNone`, or if its
+ * position names a partition that the stream doesn't have
  */
 export function checkOnePartition ({ ifNone }: AppendCall, partition: number | undefined, count: number): void {
+  if (typeof ifNone?.from === 'object' && ifNone.from.length > count) {
+    const highest = ifNone.from.length - 1
+    throw new InvalidArgumentError(
+      `append: ifNone: the stream has no partition ${highest}. Use the position of a read of this stream`
+    )
+  }
   if (ifNone == null || count === 1) {
     return
   }

@@ -469,6 +469,7 @@ describe('an event store', () => {
         { headers: { customer: undefined } },
         { headers: { customer: null } },
         { headers: { customer: [undefined] } },
+        { headers: [['customer', 'ada', 'alan']] },
         { headers: keysFor(9).map(tag => ['tag', tag]) }
       ] as never[]
       const refusal = { name: 'InvalidArgumentError' }

@@ -186,7 +186,7 @@ export function pairsOf (headers: unknown): ReadonlyArray<readonly [name: string
       const [name, value] = Array.isArray(header)
         ? header as unknown[]
         : [(header as { name?: unknown } | null)?.name, (header as { value?: unknown } | null)?.value]
-      if (typeof name !== 'string') {
+      if (typeof name !== 'string' || (Array.isArray(header) && header.length > 2)) {
         throw new InvalidArgumentError(
           `headers: number ${index} is ${shown(header)}, not [name, value] or { name, value }`
         )

@@ -153,11 +153,16 @@ function objectSchema (table: AnyTable): v.GenericSchema {
 
   return v.pipe(
     v.custom<Record<string, unknown>>(
-      value => typeof value === 'object' && value !== null && !Array.isArray(value),
+      mayHoldOptions,
       ({ input }) => `: its options are ${shown(input)}, not an object`
     ),
     v.strictObject(Object.fromEntries(known.map(name => [name, schemaOf(table[name]!)])), wrongKey)
   )
+}
+
+/** A promise or a Map has no fields, so it would pass as no options at all, and lose a condition or a selection. */
+function mayHoldOptions (value: unknown): boolean {
+  return typeof value === 'object' && value !== null && !('then' in value) && !(Symbol.iterator in value)
 }
 
 function schemaOf (validator: Validator<unknown, unknown>): v.GenericSchema {

@@ -37,6 +37,12 @@ describe('options of a call', () => {
     throw new Error('expected a refusal')
   }
 
+  it('are no promise and no map, whose content would be ignored', () => {
+    expect(refusal(Promise.resolve({ count: 1 }))).to.equal('call: its options are of class Promise, not an object')
+    expect(refusal({ pauses: new Map([['firstMs', 1]]) }))
+      .to.equal('call: pauses: its options are of class Map, not an object')
+  })
+
   it('keep their values, with defaults for missing ones', () => {
     const { signal } = new AbortController()
     const given = {

@@ -535,7 +535,8 @@ describe('a running read with where', () => {
     const client = await cluster.operator()
     const shop = await client.createStream('shop', { indexedHeaders: ['customer'], replication: 1 })
     await shop.append([...keysFor(1_100).map(key => event(key)), event('lost', 'alan')])
-    const betweenPages = shop.stream({ where: ADA })
+    // This client learns of the stream's new node only through its read.
+    const betweenPages = (await (await cluster.operator()).openStream('shop')).stream({ where: ADA })
     const beforeFollowing = shop.stream({ where: ALAN, follow: true, limit: 2 })
     const following = shop.stream({ key: 'lost', follow: true, limit: 2 })
     await Promise.all([betweenPages.next(), beforeFollowing.next(), following.next()])

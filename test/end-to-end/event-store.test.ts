@@ -411,7 +411,12 @@ describe('an event store', () => {
       const { tokens } = await shop.append([event('a'), event('b'), event('c')])
       const outcomeOf = async (options: StreamOptions): Promise<string> =>
         await textsOf(shop.stream({ ...options, until: 1 })).then(String, ({ name }: Error) => name)
-      const starts = [{ from: 'end' }, { from: new Date(cluster.now() + 1_000) }, { from: tokens[2] }, { after: tokens[1] }]
+      const starts = [
+        { from: 'end' },
+        { from: new Date(cluster.now() + 1_000) },
+        { from: tokens[2] },
+        { after: tokens[1] }
+      ]
       const expected = ['', '', 'InvalidArgumentError', 'InvalidArgumentError']
 
       expect(await Promise.all(starts.map(outcomeOf))).to.deep.equal(expected)

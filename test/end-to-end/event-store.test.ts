@@ -552,7 +552,7 @@ describe('a running read with where', () => {
     const { peerId } = (await shop.info()).segments[0]!.shards[0]!
     cluster.killNode(cluster.indexOf(peerId))
     await client.cluster.remove(peerId, { force: true, acceptLoss: true })
-    const { id, resumeAt } = (await client.recoverStream('shop', { acceptLoss: true })).recovery!
+    const { id, resumeAt } = (await client.recoverStream('shop', { acceptLoss: true })).recovery
     const reopened = await (await cluster.operator()).openStream('shop')
     await reopened.append([event('new', 'alan'), event('lost')])
 

@@ -244,6 +244,14 @@ describe('writes over HTTP', () => {
       expect([statuses, (await textsOf(stream)).length]).to.deep.equal([Array(5).fill(422), 4])
     })
 
+    it('need it if they have several parts, because the id of a record only covers one', async () => {
+      const [stream] = await create(SMALL)
+      const large = { json: 'x'.repeat(3_000) }
+      const body = JSON.stringify([{ ...large, headers: { 'catenary-id': 'a' } }, large])
+
+      expect([(await http.post(`records/${stream.name}`, body)).status, await textsOf(stream)]).to.deep.equal([413, []])
+    })
+
     it('share their ids with the library, in both directions', async () => {
       const [stream, path] = await create()
       await stream.append([{ value: '1' }, { value: '2' }], { id: 'é' })
@@ -273,6 +281,7 @@ describe('writes over HTTP', () => {
       const first = await http.post('stream/last', '[1,2]', { ...withKey('a'), ...CLOSE })
       const again = await http.post('stream/last', '[1,2]', { ...withKey('a'), ...CLOSE })
       const other = await http.post('stream/last', '[1,2]', withKey('b'))
+      expect((await http.post('stream/last', '[1,3]', withKey('a'))).status).to.equal(422)
 
       expect([again.status, again.offset, again.headers['catenary-repeated']]).to.deep.equal([
         204,

@@ -3,7 +3,7 @@ import { LostBlocksError } from '../../../base/errors.js'
 import { WITHOUT_GAP_BLOCKS } from '../../../client/partition.js'
 import { formatOffset } from '../format/offset.js'
 import { HttpError } from '../problem.js'
-import type { Height } from '../../../chain/index.js'
+import type { Height, Recovery } from '../../../chain/index.js'
 import type { Partition } from '../../../client/partition.js'
 import type { Offset } from '../format/offset.js'
 import type { ResponseHeaders } from '../problem.js'
@@ -66,12 +66,23 @@ export async function checkOffset (
   if (height > end.blocksEnd) {
     throw new HttpError(410, 'The offset is beyond the end of the stream. Begin again with the offset -1')
   }
-  if (end.blocksEnd - height < WITHOUT_GAP_BLOCKS) {
-    return
-  }
-  const recoveries = await partition.recoveries({ signal })
-  const lost = recoveries.find(({ cut, resumeAt }) => cut < height && height < resumeAt)
+  const lost = await recoveryAround(partition, height, end, signal)
   if (lost != null) {
     throw new LostBlocksError(lost.stream, lost.id, lost.cut, lost.resumeAt)
   }
+}
+
+/** Returns the recovery that has lost the record before an offset's height, if there is one. */
+export async function recoveryAround (
+  partition: Partition,
+  height: Height,
+  { blocksEnd }: PartitionEnd,
+  signal?: AbortSignal
+): Promise<Recovery | undefined> {
+  if (blocksEnd - height < WITHOUT_GAP_BLOCKS) {
+    return undefined
+  }
+  const recoveries = await partition.recoveries({ signal })
+
+  return recoveries.find(({ cut, resumeAt }) => cut < height && height < resumeAt)
 }

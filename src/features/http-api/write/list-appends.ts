@@ -88,7 +88,8 @@ async function appendForClient (
 export async function listBeforeLock (
   partition: Partition,
   batches: readonly Batch[],
-  { height: end, token }: { readonly height: Height, readonly token: string | undefined }
+  { height: end, token }: { readonly height: Height, readonly token: string | undefined },
+  mayRead: boolean
 ): Promise<Written | undefined> {
   const batch = batches.at(-1)!
   const from = end - batch.blocks.length
@@ -97,7 +98,7 @@ export async function listBeforeLock (
   if (stored[0]?.height !== from || headerIn(decodeRecord(stored[0].data), ID_HEADER) !== id) {
     return undefined
   }
-  checkRepeat(batch, from, stored, false)
+  checkRepeat(batch, from, stored, mayRead)
 
   return { partition: partition.id, end, token, isRepeat: true }
 }
@@ -145,12 +146,14 @@ function checkRepeat ({ records }: Batch, from: Height, stored: readonly StreamB
     return // Without the first record, it is unknown how many there were.
   }
   const count = headerIn(decodeRecord(stored[0].data), COUNT_HEADER)
-  // A list of the library has no count. The records after its first one may be other writers', so a caller that can't
-  // read must not learn whether it has guessed them.
-  const isComparable = count == null
-    ? records.length === 1 || (mayRead && stored.length === records.length)
+  // A list of the library has no count, so only its stored records can show how long it is.
+  const hasSameCount = count == null && mayRead
+    ? stored.length === records.length
     : count === headerIn(records[0]!, COUNT_HEADER)
-  if (!isComparable || !stored.every(({ height, data }) => isSame(decodeRecord(data), records[height - from]!))) {
+  // Any writer can store a false count, so the records after the first one may be other writers'. A caller that can't
+  // read must not learn whether it has guessed them.
+  const compared = mayRead ? stored : stored.slice(0, 1)
+  if (!hasSameCount || !compared.every(({ height, data }) => isSame(decodeRecord(data), records[height - from]!))) {
     throw new HttpError(
       422,
       `An earlier request with this Idempotency-Key had other records, from the height ${from} on. Use a new key`

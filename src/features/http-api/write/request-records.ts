@@ -156,7 +156,13 @@ class Batcher {
   }
 
   finish (): Batch[] {
-    const { id } = this.#request.headers
+    const { headers: { id }, settings } = this.#request
+    if (this.#batches.length > 1 && settings.content === 'records' && hasValidId(this.#batches[0]!.blocks[0]!)) {
+      throw new HttpError(
+        413,
+        `The header ${ID_HEADER} only covers a request that fits into one frame. Send smaller requests, or use Idempotency-Key`
+      )
+    }
     if (id != null) {
       for (const [index, { records, blocks }] of this.#batches.entries()) {
         const headers = [...records[0]!.headers, ...this.#idHeaders(index === 0 ? id : `${id}/${index + 1}`)]

@@ -18,7 +18,7 @@ import { headerOf } from '../call.js'
 import { mediaTypeOf } from '../format/body-format.js'
 import { formatOffset, parseOffset } from '../format/offset.js'
 import { HttpError, statusOf } from '../problem.js'
-import { endOf, positionHeaders } from '../read/partition-end.js'
+import { endOf, positionHeaders, recoveryAround } from '../read/partition-end.js'
 import { WAIT_MS } from '../runtime.js'
 import { hasBody, withBody } from '../server/request-body.js'
 import { useQuota } from '../server/waits.js'
@@ -252,13 +252,18 @@ export class HttpWrites {
       }
       throw err
     }
-    const end = await endOf(this.#runtime, await this.#streams.openPartition(id))
+    const partition = await this.#streams.openPartition(id)
+    const end = await endOf(this.#runtime, partition)
+    if (height < end.height || height > end.blocksEnd) {
+      return NO_TOKEN
+    }
+    const isLost = await recoveryAround(partition, height, end) != null
 
-    return end.height <= height && height <= end.blocksEnd ? end.token ?? 'empty' : NO_TOKEN
+    return isLost ? NO_TOKEN : end.token ?? 'empty'
   }
 
   /** Answers the repeat of a request that has written a locked partition's last records, and refuses all others. */
-  async #answerLocked ({ headers: { producer }, target, batches }: Write): Promise<Outcome> {
+  async #answerLocked ({ call: { caller }, headers: { producer }, target, batches }: Write): Promise<Outcome> {
     if (target.partitions > 1) {
       throw lockedError(target, { 'stream-closed': 'true' })
     }
@@ -267,7 +272,7 @@ export class HttpWrites {
     const position = positionHeaders(partition, { ...end, isClosed: true })
     let outcome: Outcome | undefined
     if (producer == null) {
-      const written = await listBeforeLock(partition, batches, end)
+      const written = await listBeforeLock(partition, batches, end, this.#streams.may(caller, target, 'read'))
       outcome = written && { written }
     } else if (batches.length === 0) {
       outcome = resultOf(producer)

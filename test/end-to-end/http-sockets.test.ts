@@ -7,6 +7,7 @@ import { join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import { connect as connectWithTls } from 'node:tls'
 import { expect } from 'chai'
+import { HTTP_STRANGERS_MAX } from '../../src/features/http-api/server/connections.js'
 import { freePorts, isTaken } from '../../src/node/start/free-ports.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
@@ -14,6 +15,7 @@ import { ProcessCluster } from '../cluster/process-cluster.js'
 import { basic, HttpClient, nextData } from '../features/http-api/http-client.js'
 import { certify, Issuer, loginFiles } from '../features/kafka/credentials.js'
 import { needs } from '../needs.js'
+import type { Socket } from 'node:net'
 import type { Client, Stream } from '../../src/api/surface.js'
 import type { CertificateFiles } from '../../src/node/start/options.js'
 import type { RequestHeaders } from '../features/http-api/http-client.js'
@@ -124,6 +126,27 @@ describe('the HTTP API of a real node', () => {
     expect((await http.get(PATH, forwarded)).text).to.include('not logged in at 127.0.0.1 may not')
     expect([await statusWith({ ...forwarded, ...billing() }, proxy), await statusWith(billing(), proxy)])
       .to.deep.equal([200, 400])
+  })
+
+  it("closes no connection of a proxy to make room for strangers, and logs the proxy's client", async function () {
+    needs(this, 'more loopback addresses than 127.0.0.1')
+    const proxy = clientAt(port, PROXY)
+    const forwarded = { 'x-forwarded-for': '192.0.2.9' }
+    const sockets: Socket[] = []
+    while (sockets.length <= HTTP_STRANGERS_MAX) {
+      const socket = await proxy.connect()
+      sockets.push(socket.on('error', () => {}).resume())
+      socket.write('GET /v1/none HTTP/1.1\r\nHost: localhost\r\nX-Forwarded-For: 192.0.2.8\r\n\r\n')
+      await once(socket, 'data')
+    }
+    try {
+      expect(await statusWith(forwarded, proxy)).to.equal(401)
+      expect(sockets.filter(({ readable }) => !readable)).to.have.length(0)
+    } finally {
+      sockets.forEach(socket => socket.destroy())
+    }
+    await eventually('the log has the refusal', async () => logged.some(line => line.includes('at 192.0.2.9 may not')))
+    expect(logged.filter(line => line.includes(PROXY))).to.deep.equal([])
   })
 
   it('lets only the allowed origin read its responses, which no cache keeps and no browser runs', async () => {

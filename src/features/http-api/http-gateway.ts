@@ -31,6 +31,7 @@ import type { Accepting, AcceptorOptions } from '../logins/server/acceptor.js'
 import type { Call } from './call.js'
 import type { Method, Route } from './routes.js'
 import type { HttpRuntime } from './runtime.js'
+import type { Sender } from './server/callers.js'
 import type { HttpConnection } from './server/connections.js'
 
 /** the memory for the bodies of requests, and as much for reads of old records, so that readers never block writers */
@@ -133,8 +134,10 @@ export class HttpGateway {
   #connected (socket: Socket, isPrivate: boolean): void {
     const { access, authenticator } = this.#runtime
     const peer = authenticator.certifiedBy(socket)?.peer ?? ANONYMOUS
+    // A proxy that loses a connection takes the node for dead, so strangers must not displace its connections.
+    const isStranger = !this.#callers.isProxy(socket.remoteAddress ?? '') && !access.may(peer, 'describe')
     this.#server.emit('connection', socket)
-    this.#connections.add(socket, isPrivate, !access.may(peer, 'describe'))
+    this.#connections.add(socket, isPrivate, isStranger)
     socket.resume() // The acceptor has paused the socket to look at its first byte.
   }
 
@@ -145,19 +148,24 @@ export class HttpGateway {
     if (response.shouldKeepAlive) {
       reply.addHeaders(KEEP_ALIVE)
     }
+    let sender: Sender | undefined
     try {
-      await this.#dispatch(connection, request, reply)
+      sender = this.#callers.senderOf(connection, request.headers)
+      await this.#dispatch(connection, sender, request, reply)
     } catch (err) {
-      await this.#fail(connection, request, reply, err)
+      await this.#fail(sender ?? connection, request, reply, err)
     }
     this.#count(request, reply)
   }
 
-  async #dispatch (connection: HttpConnection, request: IncomingMessage, reply: Reply): Promise<void> {
+  async #dispatch (connection: HttpConnection, sender: Sender, request: IncomingMessage, reply: Reply): Promise<void> {
     const { access, admission } = this.#runtime
     const { headers } = request
-    const sender = this.#callers.senderOf(connection, headers)
-    await admission.slice(new Lane(addressGroupOf(sender.host)), { timeoutMs: WAIT_MS }, () => {})
+    const address = addressGroupOf(sender.host)
+    if (sender.isProxied) {
+      this.#connections.assign(connection, address) // The connection's previous request may have been another client's.
+    }
+    await admission.slice(new Lane(address), { timeoutMs: WAIT_MS }, () => {})
     const cors = checkOrigin(headers, this.#options.httpApiOrigins ?? [])
     if (cors != null) {
       reply.addHeaders(cors)
@@ -187,7 +195,7 @@ export class HttpGateway {
     })
   }
 
-  async #fail ({ host }: HttpConnection, request: IncomingMessage, reply: Reply, err: unknown): Promise<void> {
+  async #fail ({ host }: Pick<Sender, 'host'>, request: IncomingMessage, reply: Reply, err: unknown): Promise<void> {
     if (reply.signal.aborted) {
       return
     }

@@ -3,12 +3,14 @@ import { createHmac } from 'node:crypto'
 import { BlockList, isIP } from 'node:net'
 import { ANONYMOUS } from '../../../access/users.js'
 import { addressGroupOf } from '../../../base/address-group.js'
+import { withDeadline } from '../../../base/deadline.js'
 import { InvalidArgumentError } from '../../../base/errors.js'
 import { lruCache } from '../../../base/lru-cache.js'
 import { shown } from '../../../base/options.js'
 import { Turns } from '../../../base/turns.js'
 import { LoginError } from '../../logins/identity.js'
 import { HttpError } from '../problem.js'
+import { WAIT_MS } from '../runtime.js'
 import type { IncomingHttpHeaders } from 'node:http'
 import type { Caller } from '../../../access/rights.js'
 import type { RatedClient } from '../../../access/user-quotas.js'
@@ -58,9 +60,13 @@ export class Callers {
     this.#proxies = proxies.length === 0 ? undefined : listOf(proxies)
   }
 
+  isProxy (host: string): boolean {
+    return this.#proxies?.check(host, familyOf(host)) === true
+  }
+
   /** @throws {InvalidArgumentError} if a proxy hasn't named its client */
   senderOf ({ host, isPrivate }: HttpConnection, headers: IncomingHttpHeaders): Sender {
-    if (this.#proxies?.check(host, familyOf(host)) !== true) {
+    if (!this.isProxy(host)) {
       return { host, isPrivate, isProxied: false }
     }
     // The client can send this header too, so only the entry that the proxy has added counts.
@@ -83,7 +89,7 @@ export class Callers {
   ): Promise<HttpCaller> {
     const login = authorization == null
       ? this.#loginWithoutHeader(connection, sender)
-      : await this.#logIn(authorization, sender, signal)
+      : await this.#logInSoon(authorization, sender, signal)
     const client = login.peer === ANONYMOUS ? addressGroupOf(sender.host) : login.peer
 
     return { ...login, ...sender, client, clientId: '' }
@@ -123,6 +129,22 @@ export class Callers {
     }
 
     return login
+  }
+
+  /** Wrong logins wait for each other. A proxy that gets no answer would take the node for dead, for all its clients. */
+  async #logInSoon (authorization: string, sender: Sender, leaving: AbortSignal): Promise<Login> {
+    const late = (): Error =>
+      new HttpError(
+        429,
+        'The login was not checked in time, because others from this address are waiting. Repeat it later'
+      )
+
+    return await withDeadline(
+      this.#runtime.clock,
+      WAIT_MS,
+      { signal: leaving, late },
+      async signal => await this.#logIn(authorization, sender, signal)
+    )
   }
 
   async #logIn (authorization: string, sender: Sender, signal: AbortSignal): Promise<Login> {

@@ -68,7 +68,7 @@ export class HttpConnections {
     this.#evict(this.#all.add(socket, addressGroupOf(host)))
   }
 
-  /** Counts a connection for a client that has a permission, and has just sent a request on it. */
+  /** Counts a connection for the client that has just sent a request on it, and no longer as a stranger's. */
   assign ({ socket }: HttpConnection, client: string): void {
     const group = this.#all.groupOf(socket)
     this.#strangers.delete(socket)

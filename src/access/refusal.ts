@@ -32,7 +32,9 @@ export function refusalOf ({ caller, right, what, name, denial }: Refused): NotA
   } else if (isUserId(peer) && operation != null) {
     err.message = `${refused}. It needs an ACL for ${operationInWords(operation, name)}, or a grant of '${granted}'`
   } else if (peer === ANONYMOUS) {
-    err.message = `${refused}. Log in, or grant '${granted}' to everyone`
+    err.message = native.byName === true
+      ? `${refused}. Log in`
+      : `${refused}. Log in, or grant '${granted}' to everyone`
   }
 
   return err

@@ -3,13 +3,14 @@ import { buffer } from 'node:stream/consumers'
 import { expect } from 'chai'
 import { verifyProofFile } from '../../src/chain/index.js'
 import { HEARTBEAT_MS, LONG_POLL_MS } from '../../src/features/http-api/read/read-response.js'
+import { WAIT_MS } from '../../src/features/http-api/runtime.js'
 import { HTTP_STRANGERS_MAX, IDLE_MS, PIPELINED_MAX } from '../../src/features/http-api/server/connections.js'
 import { BODY_MS } from '../../src/features/http-api/server/request-body.js'
 import { signerOf } from '../../src/transport/keys.js'
 import { verifySignature } from '../../src/transport/signatures.js'
 import { eventually } from '../cluster/eventually.js'
 import { VirtualCluster } from '../cluster/virtual-cluster.js'
-import { envelopesIn, HttpClient, nextData, problemIn, succeeded } from '../features/http-api/http-client.js'
+import { basic, envelopesIn, HttpClient, nextData, problemIn, succeeded } from '../features/http-api/http-client.js'
 import type { Socket } from 'node:net'
 import type { Client, GrantOptions, Stream, StreamSettings } from '../../src/api/surface.js'
 
@@ -177,6 +178,15 @@ describe('reads over HTTP', () => {
       }
     })
 
+    it('get 410 if they begin at a trimmed height or token', async () => {
+      const [stream, path] = await create()
+      const { token } = await stream.append({ value: '1' })
+      await stream.trim({ before: 'end' })
+
+      expect([problemIn(await http.get(`${path}?from=0`)), problemIn(await http.get(`${path}?from=${token}`))])
+        .to.deep.equal(['410 TrimmedError', '410 TrimmedError'])
+    })
+
     it('get no trimmed record from the pages that live readers share', async () => {
       const [stream, path] = await create()
       const { offset } = await http.get(path)
@@ -277,6 +287,36 @@ describe('reads over HTTP', () => {
         .to.deep.equal([2, control.value!.id, 'comment'])
       expect(cluster.now() - beganMs).to.be.closeTo(HEARTBEAT_MS, 100)
       await events.return()
+    })
+
+    it('learn how far they have come while no record is selected, so that they continue after a trim', async () => {
+      const [stream, path] = await create({ keyIndex: true })
+      const events = await http.events(`${path}?offset=-1&live=sse&key=a`)
+      await events.next()
+      const { offset } = await http.post(`${path}?key=b`, '1')
+      const [control, comment] = [await events.next(), await events.next()]
+      await events.return()
+      await stream.trim({ before: 'end' })
+      await http.post(`${path}?key=a`, '2')
+
+      expect([control.value!.event, control.value!.id, comment.value!.event])
+        .to.deep.equal(['control', offset, 'comment'])
+      expect(await textOf(`${path}?key=a&offset=${control.value!.id}`)).to.equal('[2]')
+    })
+
+    it('end if their stream gets further partitions, unless they have named one partition', async () => {
+      const [stream, path] = await create()
+      const whole = await http.events(`${path}?offset=-1&live=sse`)
+      const single = await http.events(`${path}/0?offset=-1&live=sse`)
+      const poll = http.get(`${path}?offset=-1&live=long-poll`)
+      await cluster.sleep(500)
+      await stream.alter({ partitions: 2 })
+      await cluster.sleep(500)
+      await stream.append({ value: '1' }, { partition: 0 })
+
+      expect([await nextData(whole), (await nextData(single))?.data, (await poll).status])
+        .to.deep.equal([undefined, '[1]', 400])
+      await single.return()
     })
 
     it('get no erased record from the pages that they share', async () => {
@@ -381,6 +421,78 @@ describe('reads over HTTP', () => {
         .to.equal((await user.post(path, '[1,3]', { 'idempotency-key': 'a' })).text).and.include('422')
     })
 
+    it("don't let a caller that can't read guess them with a false count, or with the id of a part", async () => {
+      const [stream, path] = await create({ ...SMALL, frameBytesMax: 4096 })
+      const [user] = await userWith({ rights: ['append'], streams: stream.name })
+      const statusesOf = async (key: string, bodies: string[]): Promise<number[]> =>
+        await Promise.all(bodies.map(async body => (await user.post(path, body, { 'idempotency-key': key })).status))
+      const large = `"${'x'.repeat(3_850)}"`
+      const medium = `"${'x'.repeat(1_000)}"`
+      succeeded(await user.post(`${path}?header=catenary-count=2`, '1', { 'idempotency-key': 'a' }))
+      await stream.append({ value: '2' })
+      succeeded(await user.post(path, `[${large},${large},${medium}]`, { 'idempotency-key': 'b' }))
+      await stream.append({ value: '2' })
+      const byCount = await statusesOf('a', ['[1,2]', '[1,3]'])
+      const byPart = await statusesOf('b/3', [`[${medium},2,${large}]`, `[${medium},3,${large}]`])
+
+      expect([byCount, byPart]).to.deep.equal([[204, 204], [204, 204]])
+    })
+
+    it("recognize the repeat of a list with its own id, also if its caller can't read", async () => {
+      const [stream] = await create()
+      const [user] = await userWith({ rights: ['append'], streams: stream.name })
+      const list = '[{"json":1,"headers":{"catenary-id":"a"}},{"json":2}]'
+      const first = await user.post(`records/${stream.name}`, list)
+      const { status, offset, headers } = await user.post(`records/${stream.name}`, list)
+
+      expect([status, offset, headers['catenary-repeated']]).to.deep.equal([204, first.offset, 'true'])
+    })
+
+    it('never advise a grant to everyone for a right that needs a name', async () => {
+      const [stream, path] = await create()
+      await operator.access.grant({ subject: '*', rights: ['read'], streams: stream.name })
+      const { status, text } = await HttpClient.of(cluster, 1).post(path, undefined, { 'stream-closed': 'true' })
+      await operator.access.revoke({ subject: '*', streams: stream.name })
+
+      expect([status, JSON.parse(text).detail.split('. ').at(-1)]).to.deep.equal([401, 'Log in'])
+    })
+
+    it('answer each wrong login before a proxy gives up, however many wait', async () => {
+      const stranger = HttpClient.of(cluster, 1)
+      const beganMs = cluster.now()
+      const answers = await Promise.all(
+        Array.from({ length: 70 }, async () => await stranger.get('stream/orders-1', basic('ada', 'wrong')))
+      )
+
+      expect(new Set(answers.map(({ status }) => status))).to.deep.equal(new Set([401, 429]))
+      expect(cluster.now() - beganMs).to.be.closeTo(WAIT_MS, 500)
+    })
+
+    it('return fewer records than the limit if the quota would need too long for them', async () => {
+      const [stream, path] = await create()
+      await appendLarge(stream, 15)
+      const [user] = await userWith({ rights: ['read'], streams: stream.name, quota: { bytesPerSecond: 20_000 } })
+      const { status, text, offset, headers } = await user.get(`${path}?limit=12`)
+
+      expect([status, JSON.parse(text), headers['stream-up-to-date']])
+        .to.deep.equal([200, Array.from({ length: 11 }, (_, at) => at), undefined])
+      expect(JSON.parse(await textOf(`${path}?offset=${offset}`))).to.deep.equal([11, 12, 13, 14])
+    })
+
+    it('count the records of a read with a limit once, even if its client leaves', async () => {
+      const [stream, path] = await create()
+      await appendLarge(stream, 35)
+      const [user] = await userWith({ rights: ['read'], streams: stream.name, quota: { bytesPerSecond: 200_000 } })
+      const beganMs = cluster.now()
+      const response = await user.open('GET', `${path}?limit=34`)
+      response.destroy()
+      await cluster.sleep(1_000)
+      succeeded(await user.get(`${path}?limit=1`))
+
+      // The quota allows one second's bytes in advance.
+      expect(cluster.now() - beganMs).to.be.closeTo(16_000, 500)
+    })
+
     it('name the grant that the nodes lack, and create nothing without it', async () => {
       const { status, text } = await http.put('stream/ungranted', '1')
 
@@ -468,8 +580,8 @@ describe('reads over HTTP', () => {
   })
 })
 
-describe('reads over HTTP after a recovery', () => {
-  it('get 410 if they have got a record that is lost, and otherwise continue', async () => {
+describe('offsets after a recovery', () => {
+  it('are refused in reads and in If-Match if they follow a lost record, and otherwise stay valid', async () => {
     const cluster = await VirtualCluster.start(4, { http: true })
     try {
       const client = await cluster.operator()
@@ -481,7 +593,9 @@ describe('reads over HTTP after a recovery', () => {
       cluster.killNode(cluster.indexOf(dead))
       await client.cluster.remove(dead, { force: true, acceptLoss: true })
       await client.recoverStream('orders', { acceptLoss: true })
-      succeeded(await http.post('stream/orders', '["new","newer"]'))
+      const stale = await http.post('stream/orders', '"stale"', { 'if-match': lost.offset })
+      expect([stale.status, stale.offset]).to.deep.equal([412, before.offset])
+      succeeded(await http.post('stream/orders', '["new","newer"]', { 'if-match': before.offset }))
 
       expect(problemIn(await http.get(`stream/orders?offset=${lost.offset}`))).to.equal('410 LostBlocksError')
       expect((await http.get(`stream/orders?offset=${before.offset}`)).text).to.equal('["new","newer"]')

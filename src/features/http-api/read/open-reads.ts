@@ -1,9 +1,9 @@
 /**
- * Decides what a response with records may still send. It ends the response when its login or its permission ends,
- * and keeps erased records out of it.
+ * Decides what a response with records may still send. It ends the response when its login or its permission ends, or
+ * when its stream gets partitions that the response would miss. It also keeps erased records out of the response.
  */
 import { AnySignal, onAbort } from '../../../base/abort.js'
-import { ClosedError } from '../../../base/errors.js'
+import { ClosedError, InvalidArgumentError } from '../../../base/errors.js'
 import { isInAscending } from '../../../chain/heights.js'
 import { WAIT_MS } from '../runtime.js'
 import { useQuota } from '../server/waits.js'
@@ -28,6 +28,8 @@ export class OpenRead {
   readonly #ending: AnySignal
   /** the catalog's height at which the last erasure of this partition became due */
   #lastDue: Height | undefined
+  /** the bytes that have counted against the client's quota */
+  #chargedBytes = 0
 
   constructor (runtime: HttpRuntime, streams: Streams, call: Call, target: Target, partition: StreamId) {
     this.#runtime = runtime
@@ -55,7 +57,19 @@ export class OpenRead {
       const waitMs = reply.status == null ? WAIT_MS : Infinity
       const use = { caller, stream: this.partition, used: { bytes, blocks: 0 }, waitMs, signal: this.signal }
       await useQuota(this.#runtime, { ...use, right: 'read' })
+      this.#chargedBytes += bytes
     }
+  }
+
+  /** Returns how many bytes the client's quota allows within the time that a request may wait. */
+  bytesWithinWait (): number {
+    return this.#runtime.access.rates.bytesPerSecond(this.call.caller, 'read', this.partition) * WAIT_MS / 1000
+  }
+
+  /** Counts bytes that were read for the client, as far as they exceed those that it was sent. It doesn't wait. */
+  chargeAtLeast (bytes: number): void {
+    const used = { bytes: Math.max(0, bytes - this.#chargedBytes), blocks: 0 }
+    this.#runtime.access.rates.count(this.call.caller, 'read', this.partition, used)
   }
 
   /**
@@ -88,7 +102,7 @@ export class OpenRead {
     return due != null && isInAscending(due, height)
   }
 
-  /** Applies the present permissions and erasures. */
+  /** Applies the present permissions, erasures and partitions. */
   check (): void {
     const { caller, reply } = this.call
     const lastDue = this.#runtime.catalog.lastDue.get(this.partition)
@@ -96,7 +110,7 @@ export class OpenRead {
       reply.cutOff()
     }
     this.#lastDue = lastDue
-    const refusal = this.#streams.whyNot(caller, this.#target, 'read')
+    const refusal = this.#streams.whyNot(caller, this.#target, 'read') ?? this.#whyOutgrown()
     if (refusal != null) {
       this.end(refusal)
     }
@@ -108,6 +122,15 @@ export class OpenRead {
     if (this.call.reply.hasUnsent) {
       this.call.reply.cutOff()
     }
+  }
+
+  #whyOutgrown (): Error | undefined {
+    const { name, whole, isWhole, partitions } = this.#target
+    const count = this.#runtime.catalog.partitionCount(whole.stream)
+
+    return isWhole && count > partitions
+      ? new InvalidArgumentError(`${name} has got further partitions. Read ${name}/0 to ${name}/${count - 1}`)
+      : undefined
   }
 }
 

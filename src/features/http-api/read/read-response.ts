@@ -112,16 +112,23 @@ export class ReadResponse {
   async sendEvents (deliveries: AsyncIterable<Delivery>): Promise<void> {
     const { read, clock } = this.#options
     const { reply } = read.call
+    // The client learns of unselected records too. Its offset would otherwise become invalid when they are trimmed.
+    let unreported: Position | undefined
     const stopHeartbeat = clock.every(HEARTBEAT_MS, () => {
       if (reply.status != null && !reply.hasUnsent) {
-        reply.write([HEARTBEAT]).catch(() => {/* the read's signal reports the end of the connection */})
+        const heartbeat = unreported == null ? HEARTBEAT : Buffer.from(this.#controlEvent(unreported))
+        unreported = undefined
+        reply.write([heartbeat]).catch(() => {/* the read's signal reports the end of the connection */})
       }
     })
     let wasUpToDate = false
     try {
       for await (const delivery of deliveries) {
         if (!wasUpToDate || delivery.isClosed || hasRecords(delivery)) {
+          unreported = undefined
           await read.inTurn(bytesOf(delivery), async () => await this.#writeEvents(delivery))
+        } else {
+          unreported = delivery
         }
         wasUpToDate = delivery.isUpToDate
       }

@@ -1,9 +1,11 @@
 /** Answers GET and HEAD for a stream. */
-import { InvalidArgumentError } from '../../../base/errors.js'
+import { InvalidArgumentError, TrimmedError } from '../../../base/errors.js'
+import { TOKEN_LENGTH } from '../../../chain/index.js'
 import { partitionOfKey } from '../../../chain/records/partitioner.js'
 import { checkPlacedKeys } from '../../../protocols/find/service.js'
 import { BodyFormat, mediaTypeOf } from '../format/body-format.js'
 import { parseOffset } from '../format/offset.js'
+import { statusOf } from '../problem.js'
 import { demandOnePartition } from '../streams.js'
 import { PageReader } from './page-reader.js'
 import { checkOffset, endOf, positionHeaders } from './partition-end.js'
@@ -147,6 +149,9 @@ async function startOf (
   if (from == null || from === 'start') {
     return 'start'
   }
+  if (from.length === TOKEN_LENGTH) {
+    await demandUntrimmed(partition, from, signal)
+  }
   if (!/^\d+$/.test(from)) {
     return await partition.heightOf(from, { signal })
   }
@@ -159,9 +164,22 @@ async function startOf (
   return Number(from)
 }
 
+/** @throws {TrimmedError} for a token that `heightOf` would silently replace with the oldest record that remains */
+async function demandUntrimmed (partition: Partition, token: string, signal: AbortSignal): Promise<void> {
+  try {
+    await partition.fetch(token, { signal })
+  } catch (err) {
+    // A read may begin at a record that is erased or compacted. `heightOf` reports a token that is invalid or unknown.
+    if (err instanceof TrimmedError || statusOf(err) >= 500) {
+      throw err
+    }
+  }
+}
+
 /**
  * Sends at most `limit` records. The response's headers have the offset after its last record, so records that need
- * several pages are read twice.
+ * several pages are read twice. The first pass doesn't wait for the quota, because the client gets no byte meanwhile.
+ * It ends early instead.
  */
 async function sendLimited (
   { read, reader, response }: { readonly read: OpenRead, readonly reader: PageReader, readonly response: ReadResponse },
@@ -169,23 +187,31 @@ async function sendLimited (
   end: KnownEnd,
   limit: number
 ): Promise<void> {
+  const bytesMax = read.bytesWithinWait()
   let left = limit
   let last: Omit<Delivery, 'pages'> | undefined
-  for await (const delivery of reader.upTo(start, end)) {
-    const { pages, ...position } = firstOf(delivery, left)
-    const count = pages[0]?.blocks.length ?? 0
-    const isLast = count === left || delivery.isUpToDate
-    if (isLast && last == null) {
-      await response.sendAll([{ pages, ...position }], position)
-      return
+  let passedBytes = 0
+  try {
+    for await (const delivery of reader.upTo(start, end)) {
+      const wanted = firstOf(delivery, left)
+      const { pages, ...position } = wanted
+      const count = pages[0]?.blocks.length ?? 0
+      passedBytes += bytesOf(wanted)
+      const isLast = count === left || delivery.isUpToDate || passedBytes >= bytesMax
+      if (isLast && last == null) {
+        passedBytes = 0 // These records are only read once, so a refusal costs no quota.
+        await response.sendAll([wanted], position)
+        return
+      }
+      last = position
+      left -= count
+      if (isLast) {
+        break
+      }
     }
-    last = position
-    left -= count
-    if (isLast) {
-      break
-    }
-    await read.charge(bytesOf(delivery))
+    const until: Height = last!.end
+    await response.sendAll(reader.upTo(start, { height: until, isClosed: false }), last!)
+  } finally {
+    read.chargeAtLeast(passedBytes)
   }
-  const until: Height = last!.end
-  await response.sendAll(reader.upTo(start, { height: until, isClosed: false }), last!)
 }

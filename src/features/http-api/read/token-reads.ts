@@ -85,7 +85,7 @@ export class TokenReads {
       }
       const target = await streams.find(caller, catalog.byStream(id)?.name ?? '', 'read')
       if (target.id === id) {
-        return target
+        return { ...target, isWhole: false, partitions: 1 }
       }
     } catch (err) {
       if (!hidesStream(err)) {

@@ -131,7 +131,7 @@ export class Callers {
     return login
   }
 
-  /** Wrong logins wait for each other. A proxy that gets no answer would take the node for dead, for all its clients. */
+  /** Wrong logins wait for each other, and a proxy that gets no answer would take the node for dead. */
   async #logInSoon (authorization: string, sender: Sender, leaving: AbortSignal): Promise<Login> {
     const late = (): Error =>
       new HttpError(

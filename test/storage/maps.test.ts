@@ -137,6 +137,42 @@ eachMaps(maps => {
       ).to.equal(`${!maps.copies} false ${bytes.length}\n`)
     })
 
+    it('causes collections after its file is deleted, until it is freed, even if its disk is no longer used', () => {
+      const script = `
+        import { setTimeout } from 'node:timers/promises'
+        import { systemClock } from '${new URL('../../base/clock.js', MODULE).href}'
+        import { setCollector } from '${new URL('../../base/garbage.js', MODULE).href}'
+        import { loadMaps } from '${MODULE}'
+        import { FileDisk } from '${new URL('file-disk.js', MODULE).href}'
+        const timers = new Set()
+        systemClock.every = (ms, call) => {
+          timers.add(call)
+          return () => timers.delete(call)
+        }
+        setCollector({ collectYoung: () => {}, collectAll: () => {} })
+        const held = []
+        const useDisk = async () => {
+          const disk = new FileDisk(${JSON.stringify(folder)}, loadMaps('${maps.kind}'))
+          held.push(disk.map('file', 0, 1000))
+          await disk.remove('file')
+        }
+        const timersAfterCollections = async () => {
+          for (let count = 0; count < 3; count++) {
+            globalThis.gc()
+            await setTimeout(1)
+          }
+          return timers.size
+        }
+        await useDisk()
+        const whileReferenced = await timersAfterCollections()
+        held.pop()
+        console.log([whileReferenced, await timersAfterCollections()].join(' '))`
+
+      expect(
+        execFileSync(process.execPath, ['--expose-gc', '--input-type=module', '--eval', script], { encoding: 'utf8' })
+      ).to.equal(maps.copies ? '0 0\n' : '1 0\n')
+    })
+
     if (maps.window != null) {
       it('stays mapped as a window while any view of one of its pieces is referenced', () => {
         const script = `

@@ -53,7 +53,17 @@ export class LiveMaps {
       this.#ofDeletedFiles.add(map)
     }
     if (this.#ofDeletedFiles.size > 0 && hasCollector()) {
-      this.#stopCollecting ??= systemClock.every(COLLECT_EVERY_MS, collectMaps)
+      // The timer has to keep this object alive. After its node has stopped, `#freed` would otherwise be collected, and
+      // nothing would ever stop the timer.
+      this.#stopCollecting ??= systemClock.every(COLLECT_EVERY_MS, () => {
+        this.#collectDeleted()
+      })
+    }
+  }
+
+  #collectDeleted (): void {
+    if (this.#ofDeletedFiles.size > 0) {
+      collectMaps()
     }
   }
 }

@@ -126,6 +126,17 @@ describe('the commit position', () => {
     expect([follower.isQuiesced, isInMemory()]).to.deep.equal([true, false])
   })
 
+  it('finds only the frames of the last moments in memory, if a shard with readers is written slowly', async () => {
+    await start()
+    for (const pauseMs of [500, 500, 500, 20, 20]) {
+      await cluster.sleep(pauseMs)
+      follower.noteReader()
+      await stream.append('order', { ack: 'all' })
+    }
+    const inMemory = [1, 2, 3, 4, 5].filter(height => follower.store.leavesOf(height, height + 1) != null)
+    expect(inMemory).to.deep.equal([3, 4, 5])
+  })
+
   it('is shared by the single records of several writers that arrive while a frame is uncommitted', async () => {
     await start()
     const append = async (): Promise<unknown> =>

@@ -24,6 +24,11 @@ import type { ByteRange, SegmentTail } from './tail-cache.js'
 
 /** how many bytes of the newest written frames can stay in memory, for readers at the tail */
 export const NEWEST_BYTES = 8 * 1024
+/**
+ * how much older than the last written frame these frames may be, in µs. A small frame keeps the whole buffer alive
+ * that it shares with other requests, so the frames of a slow writer would otherwise keep megabytes.
+ */
+const NEWEST_MICROS = 100_000
 
 type Waiting = PromiseWithResolvers<void>
 
@@ -487,15 +492,24 @@ export class SegmentWriter {
 
   /** Releases the first written frames, except those that stay for readers. From now on they are read from the file. */
   #release (frames = this.#writtenFrames): void {
-    let released = frames
-    let roomBytes = this.#keptBytesMax
-    while (released > 0 && this.#inFlight[released - 1]!.length <= roomBytes) {
-      released--
-      roomBytes -= this.#inFlight[released]!.length
-    }
+    this.#keptFrames = this.#framesToKeep(frames)
+    const released = frames - this.#keptFrames
     this.#inFlight = this.#inFlight.slice(released)
     this.#writtenFrames -= released
-    this.#keptFrames = frames - released
+  }
+
+  /** Returns how many of the first written frames stay for readers, counted from the last of them. */
+  #framesToKeep (frames: number): number {
+    let roomBytes = this.#keptBytesMax
+    for (let kept = 0; kept < frames; kept++) {
+      const frame = this.#inFlight[frames - 1 - kept]!
+      roomBytes -= frame.length
+      if (roomBytes < 0 || this.#inFlight[frames - 1]!.timestamp - frame.timestamp > NEWEST_MICROS) {
+        return kept
+      }
+    }
+
+    return frames
   }
 
   #check (): void {

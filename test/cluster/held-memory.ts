@@ -7,20 +7,22 @@ import { fileMaps } from '../file-maps.js'
  * it is a matter of chance whether they have bytes that were freed.
  */
 const REUSED_BYTES_MIN = 1024 * 1024
-const RECEIVER = Symbol.for('held buffers')
+const RECEIVER = Symbol.for('held objects')
 
-/** Collects the garbage, and returns every ArrayBuffer that is left, including WebAssembly's memory. */
-async function heldBuffers (): Promise<ArrayBuffer[]> {
+/** Collects the garbage, and returns all objects of a class that are left, including the prototypes of subclasses. */
+export async function heldObjects<T> (kind: { readonly prototype: T }): Promise<T[]> {
   const session = new Session()
   session.connect()
   try {
-    const { result: prototype } = await session.post('Runtime.evaluate', { expression: 'ArrayBuffer.prototype' })
+    Reflect.set(globalThis, RECEIVER, kind.prototype)
+    const expression = `globalThis[Symbol.for('${RECEIVER.description}')]`
+    const { result: prototype } = await session.post('Runtime.evaluate', { expression })
     const { objects } = await session.post('Runtime.queryObjects', { prototypeObjectId: prototype.objectId! })
     await session.post('Runtime.callFunctionOn', {
       objectId: objects.objectId!,
-      functionDeclaration: `function () { globalThis[Symbol.for('${RECEIVER.description}')] = this }`
+      functionDeclaration: `function () { ${expression} = this }`
     })
-    return Reflect.get(globalThis, RECEIVER) as ArrayBuffer[]
+    return Reflect.get(globalThis, RECEIVER) as T[]
   } finally {
     Reflect.deleteProperty(globalThis, RECEIVER)
     session.disconnect()
@@ -29,7 +31,7 @@ async function heldBuffers (): Promise<ArrayBuffer[]> {
 
 /** Returns the sizes of the large buffers that contain a text. It skips maps: reading beyond a file is fatal. */
 export async function largeBuffersWith (text: string): Promise<number[]> {
-  return (await heldBuffers())
+  return (await heldObjects(ArrayBuffer))
     .filter(buffer => buffer.byteLength >= REUSED_BYTES_MIN && !fileMaps.has(buffer))
     .filter(buffer => Buffer.from(buffer).includes(text))
     .map(({ byteLength }) => byteLength)

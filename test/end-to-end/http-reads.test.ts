@@ -2,6 +2,7 @@ import { once } from 'node:events'
 import { buffer } from 'node:stream/consumers'
 import { expect } from 'chai'
 import { verifyProofFile } from '../../src/chain/index.js'
+import { StreamBlock } from '../../src/client/read/block.js'
 import { HEARTBEAT_MS, LONG_POLL_MS } from '../../src/features/http-api/read/read-response.js'
 import { WAIT_MS } from '../../src/features/http-api/runtime.js'
 import { HTTP_STRANGERS_MAX, IDLE_MS, PIPELINED_MAX } from '../../src/features/http-api/server/connections.js'
@@ -9,6 +10,7 @@ import { BODY_MS } from '../../src/features/http-api/server/request-body.js'
 import { signerOf } from '../../src/transport/keys.js'
 import { verifySignature } from '../../src/transport/signatures.js'
 import { eventually } from '../cluster/eventually.js'
+import { heldObjects } from '../cluster/held-memory.js'
 import { VirtualCluster } from '../cluster/virtual-cluster.js'
 import { basic, envelopesIn, HttpClient, nextData, problemIn, succeeded } from '../features/http-api/http-client.js'
 import type { Socket } from 'node:net'
@@ -142,6 +144,22 @@ describe('reads over HTTP', () => {
       await textOf(`${path}/${1 - partition}`)
     ])
       .to.deep.equal(['[1]', '[1]', '[]'])
+  })
+
+  it("keep no record while they wait for the next one, because it may keep a deleted file's disk space", async () => {
+    const [stream, path] = await create()
+    const live = await http.events(`${path}?offset=now&live=sse`)
+    await stream.append({ value: '"sent long ago"' })
+    const late = await http.events(`${path}?offset=-1&live=sse`)
+    await nextData(live)
+    await nextData(late)
+    await stream.trim({ before: 'end' })
+    await cluster.sleep(5_000)
+
+    const blocks = (await heldObjects(StreamBlock)).filter(block => Object.hasOwn(block, 'data'))
+    await live.return()
+    await late.return()
+    expect(blocks.filter(({ data }) => Buffer.from(data).includes('sent long ago')).length).to.equal(0)
   })
 
   it('fetch a record and its proof by the token, until it is erased', async () => {

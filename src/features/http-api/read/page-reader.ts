@@ -65,7 +65,7 @@ export class PageReader {
       for await (const batch of this.#batches(start, end)) {
         for (const block of batch) {
           if (bytes >= PAGE_BYTES) {
-            yield deliveryOf({ blocks, end: blocks.at(-1)!.height + 1 }, false)
+            yield* lent(deliveryOf({ blocks, end: blocks.at(-1)!.height + 1 }, false))
             blocks = []
             bytes = 0
           }
@@ -73,7 +73,7 @@ export class PageReader {
           bytes += weightOf(block)
         }
       }
-      yield { ...deliveryOf({ blocks, end }, true), isClosed }
+      yield* lent({ ...deliveryOf({ blocks, end }, true), isClosed })
     } finally {
       release()
     }
@@ -135,7 +135,8 @@ export class PageReader {
     if (pages == null) {
       yield* this.upTo(position, { height: end, isClosed: false })
     } else {
-      yield { pages: pages.map(page => this.#wantedOf(page, position)), end, isUpToDate: true, isClosed: false }
+      const wanted = pages.map(page => this.#wantedOf(page, position))
+      yield* lent({ pages: wanted, end, isUpToDate: true, isClosed: false })
     }
 
     return end
@@ -195,6 +196,16 @@ export async function reserveRead (
   { memory, client, clock, signal }: Pick<PageReaderOptions, 'memory' | 'client' | 'clock' | 'signal'>
 ): Promise<() => void> {
   return await reserveMemory(memory, { client, bytes: READ_BYTES }, clock, signal)
+}
+
+/**
+ * Yields a delivery, and removes its pages when the next one is requested. A caller that waits still refers to its last
+ * delivery, whose records may be erased by then, or may keep the map of a deleted file.
+ */
+function* lent (delivery: Delivery): Generator<Delivery> {
+  const pages = [...delivery.pages]
+  yield { ...delivery, pages }
+  pages.length = 0
 }
 
 function deliveryOf (page: Page, isUpToDate: boolean): Delivery {

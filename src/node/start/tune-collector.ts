@@ -21,7 +21,8 @@ const nativeMemory = addon.maps as { keepHeap(bytes: number): void } | undefined
  * over a third of a node's CPU time with large records. Call it once, before you start a node.
  *
  * It affects the whole process: the heap may triple between two full collections, young objects are collected after
- * every 32 MiB of Catenary's buffers, and glibc keeps up to 128 MiB of freed memory.
+ * every 32 MiB of Catenary's buffers, and glibc keeps up to 128 MiB of freed memory. Workers and `vm` contexts that are
+ * created afterwards have the global function `gc`.
  */
 export function tuneCollector (): void {
   setFlagsFromString(`--heap-growing-percent=${HEAP_GROWING_PERCENT}`)

@@ -1,6 +1,5 @@
 /** Reads the records of one response. Nothing queues for a slow client, because each page is read when it is needed. */
 import { onAbort } from '../../../base/abort.js'
-import { TrimmedError } from '../../../base/errors.js'
 import { matches, RecordTerms } from '../../../chain/records/selector.js'
 import { RESERVED_BYTES_PER_PEER } from '../../logins/server/request-memory.js'
 import { reserveMemory } from '../server/waits.js'
@@ -51,7 +50,7 @@ export class PageReader {
     start: Start,
     { height, isClosed }: Pick<PartitionEnd, 'height' | 'isClosed'>
   ): AsyncGenerator<Delivery> {
-    const { selector } = this.#options
+    const { selector, horizon } = this.#options
     const end = start === 'start' ? height : Math.max(start, height)
     // A search always runs, because the nodes have to check its selector.
     if (selector == null && end === (start === 'start' ? 0 : start)) {
@@ -62,7 +61,8 @@ export class PageReader {
     try {
       let blocks: StreamBlock[] = []
       let bytes = 0
-      for await (const batch of this.#batches(start, end)) {
+      // Without `fresh`, a read could end early while the stream has no master, and the response would skip the rest.
+      for await (const batch of this.#read({ from: start, until: end, horizon, fresh: true })) {
         for (const block of batch) {
           if (bytes >= PAGE_BYTES) {
             yield* lent(deliveryOf({ blocks, end: blocks.at(-1)!.height + 1 }, false))
@@ -112,11 +112,10 @@ export class PageReader {
 
   /** Returns the height of the first of the last `count` records below `end`, or `end` if there is none. */
   async heightOfLast (count: number, end: Height): Promise<Height> {
-    const { selector } = this.#options
     const range = { last: count, until: end, limit: 1, fresh: true }
     const release = await reserveRead(this.#options)
     try {
-      for await (const batch of this.#read(selector, range)) {
+      for await (const batch of this.#read(range)) {
         const [first] = batch
         if (first != null) {
           return first.height
@@ -154,31 +153,8 @@ export class PageReader {
     return { blocks, end: page.end }
   }
 
-  async *#batches (start: Start, end: Height): AsyncGenerator<Iterable<StreamBlock>> {
-    const { selector, horizon } = this.#options
-    // Without `fresh`, a read could end early while the stream has no master, and the response would skip the rest.
-    const range = { from: start, until: end, horizon, fresh: true }
-    let hasBegun = false
-    try {
-      for await (const batch of this.#read(selector, range)) {
-        hasBegun = true
-        yield batch
-      }
-    } catch (err) {
-      if (!(err instanceof TrimmedError) || selector == null || hasBegun) {
-        throw err
-      }
-      // Unlike a search, a plain read only fails if the trimmed heights had a record, and not just seals.
-      yield* this.#read(undefined, { ...range, until: err.height })
-      yield* this.#read(selector, { ...range, from: err.height, until: Math.max(end, err.height) })
-    }
-  }
-
-  async *#read (
-    selector: Selector | undefined,
-    range: Parameters<Partition['select']>[1]
-  ): AsyncGenerator<Iterable<StreamBlock>> {
-    const { partition, signal } = this.#options
+  async *#read (range: Parameters<Partition['select']>[1]): AsyncGenerator<Iterable<StreamBlock>> {
+    const { partition, selector, signal } = this.#options
     if (selector == null) {
       for await (const batch of partition.batches({ ...range, signal })) {
         yield batch.blocks()

@@ -15,7 +15,7 @@ try {
 
   // From the stream's id, through the signatures of every seal, to the last block.
   const { to } = await greetings.verify()
-  state.textContent = `Verified ${to} ${to === 1 ? 'block' : 'blocks'}. New ones appear here as they are written:`
+  state.textContent = `Verified ${to} ${to === 1 ? 'record' : 'records'}. New ones appear here as they are written:`
 
   // The hash of each further block links it to those before.
   for await (const block of greetings.stream({ last: 10, follow: true })) {

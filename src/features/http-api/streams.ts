@@ -154,10 +154,13 @@ export class Streams {
       if (!(err instanceof NotAllowedError)) {
         throw err
       }
-      const [action, grant] = right === 'append' ? ['append to', 'append'] : ['administer', 'admin']
+      const action = right === 'append' ? 'append to' : 'administer'
+      const command = right === 'append'
+        ? `catenary grant ${NODES} append ${name}`
+        : `catenary grant ${NODES} admin ${name}`
       throw new HttpError(
         403,
-        `The nodes may not ${action} ${name} for HTTP clients. An admin allows it with: catenary grant ${NODES} ${grant} ${name}`
+        `The nodes may not ${action} ${name} for HTTP clients. An admin allows it with: ${command}`
       )
     }
   }

@@ -2,6 +2,7 @@ import crypto from 'node:crypto'
 import { syncBuiltinESMExports } from 'node:module'
 import { mock } from 'node:test'
 import { expect } from 'chai'
+import { TrimmedError } from '../../src/base/errors.js'
 import { encodeRecord, FrameBuilder, ID_HEADER, idLogName } from '../../src/chain/index.js'
 import { withId, withReceipt } from '../../src/client/write/record-ids.js'
 import { backup, restore } from '../../src/features/backup/index.js'
@@ -40,6 +41,18 @@ async function valuesOf (stream: Stream): Promise<string[]> {
   }
 
   return values
+}
+
+/** Returns false if a retention overtakes the read, because that read doesn't show what remains. */
+async function isEmpty (stream: Stream): Promise<boolean> {
+  try {
+    return (await valuesOf(stream)).length === 0
+  } catch (err) {
+    if (err instanceof TrimmedError) {
+      return false
+    }
+    throw err
+  }
 }
 
 function increment (latest: StreamBlock | undefined): string {
@@ -460,7 +473,7 @@ describe('ids in a sequence of operations', () => {
           } else {
             await stream.alter({ retention: { ageMs: 1_000 } })
           }
-          await eventually('the record is gone', async () => (await valuesOf(stream)).length === 0)
+          await eventually('the record is gone', async () => await isEmpty(stream))
           await stream.erasures.gone()
         }
 

@@ -181,7 +181,7 @@ export class PartitionReads {
   }
 
   async hadOnlyControlBlocks (from: Height, to: Height, signal: AbortSignal): Promise<boolean> {
-    return await this.#readsWith().hadAll(from, to, signal)
+    return await this.#readsWith().hadOnlyControlBlocks(from, to, signal)
   }
 
   async checkIsHeight (height: Height, signal: AbortSignal | undefined): Promise<void> {

@@ -95,7 +95,7 @@ export class RecordReads extends StreamReads {
         if (isAtStart) {
           at = Math.max(at as Height, start.height)
         } else if (typeof at === 'number' && at < start.height) {
-          if (generation == null || !await this.hadAll(at, start.height, signal)) {
+          if (!await this.#maySkip(at, start.height, signal)) {
             throw err instanceof TrimmedError && err.stream === start.stream && generation == null ? err : start
           }
           at = start.height
@@ -294,6 +294,18 @@ export class RecordReads extends StreamReads {
 
       return { generation, start: new TrimmedError(stream, generation?.compacted.start ?? kept.height, kept.id) }
     })
+  }
+
+  /**
+   * Returns true if a read may skip the trimmed heights `[from, to)`. They must have had no records, and no recovery
+   * may have lost the block before them, because the read would then hide that loss from its caller.
+   */
+  async #maySkip (from: Height, to: Height, signal: AbortSignal): Promise<boolean> {
+    const { proven, router } = this.#context
+    const recoveries = await router.repeat(signal, async signal => await proven.recoveries(this.#context, signal))
+    const isInGap = recoveries.some(({ cut, resumeAt }) => cut < from && from < resumeAt)
+
+    return !isInGap && await this.hadOnlyControlBlocks(from, to, signal)
   }
 
   #generationOf (newest: DescribedSegment): GenerationReader | undefined {

@@ -245,7 +245,7 @@ export class StreamReads {
     } catch (err) {
       if (
         !(err instanceof TrimmedError) || height != null || typeof start !== 'number' ||
-        !await this.hadAll(start, err.height, signal)
+        !await this.hadOnlyControlBlocks(start, err.height, signal)
       ) {
         throw await this.#completed(err, signal)
       }
@@ -257,7 +257,7 @@ export class StreamReads {
    * Returns true if the trimmed heights `[from, to)` had only control blocks, such as seals. A reader at `from` has
    * then lost no data.
    */
-  async hadAll (from: Height, to: Height, signal: AbortSignal): Promise<boolean> {
+  async hadOnlyControlBlocks (from: Height, to: Height, signal: AbortSignal): Promise<boolean> {
     const { proven, router, metadata, stream } = this.#context
     for (let at = from; at < to;) {
       const { seal, end } = await router.repeat(signal, async signal => {

@@ -4,7 +4,7 @@ import { TrimmedError } from '../../../src/base/errors.js'
 import { KAFKA } from '../../../src/features/kafka/wire/errors.js'
 import { batchOf, recordsOf } from '../../features/kafka/raw-client.js'
 import { RaceCluster } from './race-cluster.js'
-import type { Stream } from '../../../src/api/surface.js'
+import type { Stream, StreamBlock } from '../../../src/api/surface.js'
 
 const TOPIC = 'orders'
 /** a seal hands these over in two blocks */
@@ -100,6 +100,36 @@ describe('a reader that has had every record before a trim', () => {
       })
     }
   }
+
+  for (const follow of [false, true]) {
+    it(`continues a read that was running during the trim, with follow ${follow}`, async () => {
+      await cluster.until((async () => {
+        await begin(2)
+        await seal()
+        const blocks = topic.stream({ follow, limit: 3 })[Symbol.asyncIterator]()
+        const next = async (): Promise<unknown> => ((await blocks.next()).value as StreamBlock | undefined)?.text()
+        const values = [await next(), await next()]
+        await SHAPES['a trim of earlier segments, of which some are empty']!()
+
+        expect([...values, await next(), await next()]).to.deep.equal(['old', 'old', 'unread', undefined])
+      })())
+    })
+  }
+
+  it('fails a running read if the trim has removed a record that it lacks', async () => {
+    await cluster.until((async () => {
+      await begin(2)
+      await seal()
+      const blocks = topic.stream()[Symbol.asyncIterator]()
+      await blocks.next()
+      await blocks.next()
+      await seal()
+      await appendUnread()
+      await trimAll()
+
+      expect(await blocks.next().catch((err: unknown) => err)).to.be.instanceOf(TrimmedError)
+    })())
+  })
 
   it('continues after a later compaction', async () => {
     await cluster.until((async () => {

@@ -14,7 +14,9 @@ import { loadKey, OPERATOR_KEY_FILE } from '../../../src/transport/keys.js'
 import { Alarms } from './alarms.js'
 import { startBank } from './bank.js'
 import { Clocks } from './clocks.js'
+import { startCommandLoad } from './command-load.js'
 import { Dice } from './dice.js'
+import { startHttpLoad } from './http-load.js'
 import { startedInside } from './inside-options.js'
 import { startKafkaLoad } from './kafka-load.js'
 import { LoadProcess, slowStreams } from './load-process.js'
@@ -49,7 +51,7 @@ const wholeMs = (): number => 120_000 + Math.round(performance.now() / 2)
 const LOOK_EVERY_MS = 2_000
 const SEGMENT_BYTES = 256 * 1024
 const WORKLOADS: Partial<Record<Scenario, ReadonlyArray<typeof startFlows>>> = {
-  faults: [startKafkaLoad, startTransactionLoad],
+  faults: [startKafkaLoad, startTransactionLoad, startHttpLoad, startCommandLoad],
   groups: [startFlows],
   bank: [startBank],
   share: [startShareLoad]
@@ -66,9 +68,11 @@ const STREAMS = [
 
 const network = options.pid == null ? undefined : Network.of(options.pid, NODES)
 const clocks = new Clocks(options.folder)
-const ports = await freePorts(2 * NODES)
+const ports = await freePorts(3 * NODES)
 const servers = ports.map((port, index) => `${network?.address(index % NODES) ?? '127.0.0.1'}:${port}`)
-const [kafkaServers, httpServers] = [servers.slice(0, NODES), servers.slice(NODES)]
+const kafkaServers = servers.slice(0, NODES)
+const httpServers = servers.slice(NODES, 2 * NODES)
+const httpApiServers = servers.slice(2 * NODES)
 
 const wrong: string[] = []
 process.exitCode = await main()
@@ -100,7 +104,11 @@ async function run (): Promise<Report> {
   const testnet = await startTestnet({
     data,
     command: index => [...network?.command(index) ?? [], ...clocks.command(index)],
-    settings: index => ['--kafka', kafkaServers[index]!, '--http', httpServers[index]!]
+    settings: index => [
+      ...['--kafka', kafkaServers[index]!],
+      ...['--http', httpServers[index]!],
+      ...['--http-api', httpApiServers[index]!]
+    ]
   })
   const victims = victimsOf(testnet)
   try {
@@ -149,9 +157,10 @@ async function withClient (
     await delay(LOOK_EVERY_MS / 10)
   }
   const { cluster, peers } = testnet
+  const { folder, seed } = options
   const workloads: Workload[] = []
   for (const start of WORKLOADS[options.scenario] ?? []) {
-    workloads.push(await start(client, { cluster, peers, kafkaServers, folder: options.folder, seed: options.seed }))
+    workloads.push(await start(client, { cluster, peers, kafkaServers, httpApiServers, folder, seed }))
   }
   const alarms = new Alarms(victims, httpServers)
   const beganMs = Date.now()

@@ -32,6 +32,8 @@ export interface WorkloadOptions {
   readonly peers: readonly string[]
   /** each node's `HOST:PORT` for Kafka clients */
   readonly kafkaServers: readonly string[]
+  /** each node's `HOST:PORT` for the HTTP API */
+  readonly httpApiServers: readonly string[]
   readonly folder: string
   readonly seed: number
 }

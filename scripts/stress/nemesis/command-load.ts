@@ -1,0 +1,87 @@
+/**
+ * An event store's commands, which compete for one account after the other. Each reads the account's events by their
+ * header, and appends the next version with `ifNone`. No version may be written twice, or be left out.
+ */
+import { setTimeout as delay } from 'node:timers/promises'
+import { CatenaryError, SelectorConflictError } from '../../../src/base/errors.js'
+import { CheckedLoad } from './checked-load.js'
+import { RecordChecker } from './record-checker.js'
+import type { Client } from '../../../src/api/surface.js'
+import type { Workload } from './runners.js'
+
+const STREAM = 'accounts'
+const WRITERS = 3
+const VERSIONS_PER_ACCOUNT = 20
+const PAUSE_MS = 100
+const READ_EVERY_MS = 500
+
+export async function startCommandLoad (client: Client): Promise<Workload> {
+  const stream = await client.createStream(STREAM, { indexedHeaders: ['account'], segmentBytes: 64 * 1024 })
+  const checker = new RecordChecker(STREAM)
+  const load = new CheckedLoad([checker])
+  const { ending, stopped: signal } = load
+  let currentAccount = 0
+  const ignoreRetryable = (err: unknown): void => {
+    if (!(err instanceof CatenaryError && err.retryable)) {
+      load.fail(`${STREAM}: ${(err as Error).message}`)
+    }
+  }
+
+  const command = async (value: string, writer: string): Promise<void> => {
+    const account = currentAccount
+    const where = { headers: { account: `${account}` } }
+    const history = stream.stream({ where, signal })
+    let version = 0
+    for await (const _ of history) {
+      version++
+    }
+    if (version >= VERSIONS_PER_ACCOUNT) {
+      currentAccount = Math.max(currentAccount, account + 1)
+      return
+    }
+    checker.sent(writer, value)
+    try {
+      const headers = { ...where.headers, version: `${version}` }
+      const { height } = await stream.append({ value, headers }, { ifNone: { where, from: history.position }, signal })
+      checker.acknowledged(value, height)
+    } catch (err) {
+      if (!(err instanceof SelectorConflictError)) {
+        throw err
+      }
+      checker.aborted(value)
+    }
+  }
+
+  const write = async (name: string): Promise<void> => {
+    for (let number = 0, failures = 0; !ending.aborted; number++, await delay(PAUSE_MS)) {
+      // A call that has failed may still take effect after later ones.
+      await command(`${name}/${number}`, `${name} ${failures}`).catch((err: unknown) => {
+        failures++
+        ignoreRetryable(err)
+      })
+    }
+  }
+
+  const read = async (): Promise<void> => {
+    const nextVersions = new Map<unknown, number>()
+    for (let after: string | undefined; !signal.aborted; await delay(READ_EVERY_MS)) {
+      for (const block of await stream.poll({ after, signal }).catch(ignoreRetryable) ?? []) {
+        const { account, version } = block.headers()
+        const expected = nextVersions.get(account) ?? 0
+        if (Number(version) !== expected) {
+          load.fail(`${STREAM}: height ${block.height} has version ${version} of account ${account}, not ${expected}`)
+        }
+        nextVersions.set(account, Number(version) + 1)
+        checker.read(block.height, block.text())
+        after = block.token
+      }
+    }
+  }
+
+  for (let index = 1; index <= WRITERS; index++) {
+    load.addWriter(write(`writer-${index}`))
+  }
+  load.add(read())
+
+  return load
+}

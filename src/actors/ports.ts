@@ -82,7 +82,7 @@ export interface ShardCatalog {
    * @param within - only the ranges that have some of these heights @default all
    */
   dueErasures(stream: StreamId, since?: Height, within?: HeightRange): readonly HeightRange[] | undefined
-  /** for each stream with erased data: the last height in the catalog at which some became due */
+  /** for each stream with erased data: the catalog's height at which its latest erasure became due */
   readonly lastDue: ReadonlyMap<StreamId, Height>
   /** Returns the number of the stream's first segment that isn't archived. No node has to hold earlier ones. */
   archivedBelow(stream: StreamId): number

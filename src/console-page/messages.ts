@@ -269,9 +269,9 @@ export type FromWorker =
   | { readonly type: 'values', readonly values: TableValues }
   /** the newest commands of the catalog, the newest first, and the streams with an unusual erasure within 24 hours */
   | { readonly type: 'recent', readonly events: readonly EventRow[], readonly unusuallyErased: readonly string[] }
-  /** `due`: those that a majority lists as due */
   /** by partition, for those in which an erasure is due */
   | { readonly type: 'erasure-reports', readonly stream: string, readonly reports: ReadonlyMap<number, ErasureReport> }
+  /** `due`: the erasures that a majority lists as due */
   | {
     readonly type: 'erasures',
     readonly stream: string,

@@ -113,7 +113,7 @@ export class ClockCheck {
     return this.#awaited
   }
 
-  /** Returns `isGood` after a new comparison, if the last one is too old. */
+  /** Returns true if the clock is good. Compares the clocks again if the last result is too old. */
   async confirm (): Promise<boolean> {
     return this.isGood || (!this.isWrong && await this.compare())
   }

@@ -179,7 +179,11 @@ export class Trimmer extends Job {
     }
   }
 
-  /** Repeats `work` while it lacks disk space that trimmed segments or optional files take. @throws {NoRoomError} */
+  /**
+   * Runs `work`. If it lacks disk space, deletes trimmed segments and optional files, and runs it again.
+   *
+   * @throws {NoRoomError}
+   */
   async withRoom<T> (work: () => Promise<T>): Promise<T> {
     return await this.#withoutOptional(async () => await this.#withoutTrimmed(work))
   }

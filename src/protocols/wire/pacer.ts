@@ -40,7 +40,7 @@ export class Pacer<Item> {
     this.#onRested = onRested
   }
 
-  /** true while a piece runs, and during the rest after it */
+  /** true while a piece of paced work runs, and during the pause after it */
   get isResting (): boolean {
     return this.#restEndMs - this.#clock.nowMs() >= REST_MS_MIN
   }

@@ -16,21 +16,21 @@ const race = {
   message:
     'Each race adds an entry to a pending promise, which keeps the result in memory. End a wait with an AbortSignal: use unlessAborted (src/base/abort.ts) or clock.delay.'
 }
+const chosenAwait = {
+  selector: [
+    'AwaitExpression > ConditionalExpression',
+    'AwaitExpression > CallExpression > ConditionalExpression.callee',
+    'AwaitExpression > LogicalExpression[operator="&&"]'
+  ].join(', '),
+  message: 'Write `if (condition) { await call() }`, with an `else` if needed, instead of choosing inside the `await`.'
+}
 /** Statements that do several things. Lines are free, so write one thing in each statement. */
 const denseForms = [
   {
     selector: 'ForOfStatement > ConditionalExpression.right',
     message: 'Put an `if` around the loop, or give the list a name, instead of choosing the list in the loop header.'
   },
-  {
-    selector: [
-      'AwaitExpression > ConditionalExpression',
-      'AwaitExpression > CallExpression > ConditionalExpression.callee',
-      'AwaitExpression > LogicalExpression[operator="&&"]'
-    ].join(', '),
-    message:
-      'Write `if (condition) { await call() }`, with an `else` if needed, instead of choosing inside the `await`.'
-  },
+  chosenAwait,
   {
     selector: [
       'VariableDeclarator[id.type="ArrayPattern"]:matches([init.type="ArrayExpression"], [init.expression.type="ArrayExpression"][init.type="TSAsExpression"])',
@@ -179,6 +179,7 @@ export default defineConfig({
     { files: ['src/base/abort.ts'], rules: { 'eslint-js/no-restricted-syntax': ['error', anySignal, ...denseForms] } },
     // the command line prints its output
     { files: ['src/cli/**/*.ts'], rules: { 'no-console': 'off' } },
-    { files: ['test/**/*.ts'], rules: { 'eslint-js/no-restricted-syntax': ['error', skippedTest] } }
+    { files: ['scripts/**/*.ts'], rules: { 'eslint-js/no-restricted-syntax': ['error', chosenAwait] } },
+    { files: ['test/**/*.ts'], rules: { 'eslint-js/no-restricted-syntax': ['error', skippedTest, chosenAwait] } }
   ]
 })

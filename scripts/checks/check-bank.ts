@@ -79,7 +79,9 @@ async function checkSums (home: string): Promise<void> {
   for (let run = 1; run <= RUNS; run++) {
     const folder = join(home, `run-${run}`)
     const own = WITH_ARCHIVE.includes(run) ? join(home, `archive-${run}`) : undefined
-    await (own && cp(archive, own, { recursive: true }))
+    if (own != null) {
+      await cp(archive, own, { recursive: true })
+    }
     const cluster = await LocalCluster.restore(folder, 1, { keyFile, archive: own })
     try {
       const client = await cluster.operator()

@@ -37,7 +37,9 @@ if (path == null) {
 }
 await mkdir(join(folder, PREVIOUS), { recursive: true })
 for (const name of await readdir(folder)) {
-  await (name.endsWith('.png') ? rename(join(folder, name), join(folder, PREVIOUS, name)) : undefined)
+  if (name.endsWith('.png')) {
+    await rename(join(folder, name), join(folder, PREVIOUS, name))
+  }
 }
 const taken: string[] = []
 const cluster = await LocalCluster.start(4, {

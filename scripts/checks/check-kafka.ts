@@ -74,7 +74,9 @@ async function keepCompacting ({ peers }: Testnet, data: string, signal: AbortSi
     try {
       for (const { name } of await client.listStreams({ signal })) {
         const stream = /^[^/]*-compacted-[^/]*$/.test(name) ? await client.openStream(name, { signal }) : undefined
-        await (stream?.settings.compact == null ? undefined : stream.compact({ signal }))
+        if (stream?.settings.compact != null) {
+          await stream.compact({ signal })
+        }
       }
     } catch {
       // a program has deleted its topic, or killed a node. One that needs the compaction reports that itself

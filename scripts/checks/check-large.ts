@@ -182,8 +182,12 @@ if (process.env.WRITERS == null) {
       .option('pause', { ...numberOption({ min: 0, max: 60_000 }, "Least ms between a writer's records"), default: 0 }))
   const folder = await mkdtemp(join(tmpdir(), 'catenary-large-'))
   try {
-    await (part === 'load' ? undefined : story(join(folder, 'backup')))
-    await (part === 'story' ? undefined : load(join(folder, 'data'), seconds, pause))
+    if (part !== 'load') {
+      await story(join(folder, 'backup'))
+    }
+    if (part !== 'story') {
+      await load(join(folder, 'data'), seconds, pause)
+    }
   } finally {
     await rm(folder, { recursive: true })
   }

@@ -62,7 +62,9 @@ for (const row of rows) {
   const cluster = new LimitedCluster(folder)
   cleanUp = async () => {
     await cluster.stop(options.profile ? 'SIGTERM' : 'SIGKILL')
-    await (options.keep == null ? rm(folder, { recursive: true, force: true }) : undefined)
+    if (options.keep == null) {
+      await rm(folder, { recursive: true, force: true })
+    }
   }
   try {
     await cluster.start(build, options.profile ? ['--cpu-prof'] : [])

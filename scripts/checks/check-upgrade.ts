@@ -84,7 +84,11 @@ const open: Array<() => Promise<unknown>> = []
 try {
   await mkdir(join(folder, 'build'))
   await writeFile(secretFile, 'This secret is public, and only for tests.')
-  await (tag == null ? check(own, await buildNext(join(folder, 'build'))) : check(await buildTag(tag), own))
+  if (tag == null) {
+    await check(own, await buildNext(join(folder, 'build')))
+  } else {
+    await check(await buildTag(tag), own)
+  }
   report('ok')
 } finally {
   await Promise.all([...processes.values()].map(async node => await node.kill('SIGKILL')))

@@ -126,7 +126,9 @@ async function soak (folder: string): Promise<void> {
 
 const folder = resolve(args.judge ?? args.out ?? await mkdtemp(join(tmpdir(), 'catenary-soak-')))
 if (args.judge == null) {
-  await (args.out == null ? undefined : mkdir(folder))
+  if (args.out != null) {
+    await mkdir(folder)
+  }
   console.log(`writing to ${folder}${args.leak > 0 ? `. Node 3 leaks ${args.leak} bytes, and should fail` : ''}`)
   await soak(folder)
 }

@@ -202,7 +202,9 @@ describe('a shard manager', () => {
     })
     storage.open = async segment => {
       opened.push(segment)
-      await (segment === stream || segment === asked || segment === read ? undefined : pause)
+      if (segment !== stream && segment !== asked && segment !== read) {
+        await pause
+      }
       return await open(segment)
     }
     const [read, asked] = (await storage.shards()).map(record => record.stream).filter(other => other !== stream).slice(

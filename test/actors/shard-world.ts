@@ -113,7 +113,7 @@ export class WorldNode {
       node.runtime.traffic.onDown(this.peerId)
     })
     await this.runtime.stopShards()
-    this.storage = await (losesPower ? this.storage.crash() : this.storage.reopen())
+    this.storage = losesPower ? await this.storage.crash() : await this.storage.reopen()
   }
 
   /** Loses its data directory, and replaces it with an empty one. */

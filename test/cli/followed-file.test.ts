@@ -127,7 +127,11 @@ describe('a log file that is followed', () => {
       await inPause(async () => {
         await systemClock.delay(20)
         await writeFile(path.replace(/\.log$/, '-2.log'), "another program's\n")
-        await (rotated === 'renamed' ? rename(path, `${path}.1`) : rm(path))
+        if (rotated === 'renamed') {
+          await rename(path, `${path}.1`)
+        } else {
+          await rm(path)
+        }
         await writeFile(path, 'two\n')
       })
       await comes('one', 'two')

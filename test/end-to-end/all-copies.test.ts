@@ -81,7 +81,9 @@ describe('erasing a record', () => {
         // the first segment is packed, and the open one has its second file
         for (let count = 0; count < 14; count++) {
           await parcels.append({ key: 'alan', value: 'x'.repeat(100_000) }, { ack: 'all' })
-          await (count % 10 === 0 ? parcels.append({ key: 'ada', value: MARKER }, { ack: 'all' }) : undefined)
+          if (count % 10 === 0) {
+            await parcels.append({ key: 'ada', value: MARKER }, { ack: 'all' })
+          }
         }
         await eventually(
           'both have it',

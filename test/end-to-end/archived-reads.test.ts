@@ -50,7 +50,9 @@ describe('segments that only the archive has', function () {
   /** Runs a function before each read of a stream's objects. */
   const intercept = ({ id }: Stream, before: () => Promise<void>): void => {
     DirectoryStore.prototype.get = async function (key, options) {
-      await (key.includes(id) ? before() : undefined)
+      if (key.includes(id)) {
+        await before()
+      }
       return await (get.value as DirectoryStore['get']).call(this, key, options)
     }
   }

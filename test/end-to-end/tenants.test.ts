@@ -137,7 +137,9 @@ describe('a tenant', () => {
     const table = stream.table()
     const count = await untilRefused(async key => {
       await table.put(`${key}`, VALUE)
-      await (key % 8 === 7 ? stream.compact() : undefined)
+      if (key % 8 === 7) {
+        await stream.compact()
+      }
     })
     expect(count).to.be.within(20, ROOM_BYTES / VALUE.length)
 

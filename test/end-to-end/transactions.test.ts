@@ -311,7 +311,9 @@ describe('transactions', () => {
       for (const index of [0, 1, 2, undefined]) {
         const before = written.length
         await Promise.race([writing, eventually('more are committed', () => written.length > before + 8)])
-        await (index == null ? undefined : restart(index))
+        if (index != null) {
+          await restart(index)
+        }
       }
       isOver = true
       await writing

@@ -32,7 +32,7 @@ describe('a cluster that grows and shrinks', () => {
   const folder = (index: number): string => join(root, `node-${index}`)
 
   async function start (index: number, join?: string): Promise<Node> {
-    const cluster = await (join == null ? foundCluster(folder(index)) : joinCluster(folder(index), join))
+    const cluster = join == null ? await foundCluster(folder(index)) : await joinCluster(folder(index), join)
     const again = async (): Promise<Node> => await createNode({ cluster, data: folder(index), repairDelayMs: 2_000 })
     const node = await again()
     nodes.push(node)

@@ -344,7 +344,9 @@ describe('LevelKeyValues', () => {
         // in place: LevelDB has the file open
         const file = await openFile(join(folder, table), 'r+')
         const at = (await file.readFile()).indexOf(`value ${WRITES - 2}`)
-        await (at < 0 ? undefined : file.write('V', at))
+        if (at >= 0) {
+          await file.write('V', at)
+        }
         await file.close()
       }
       const failures: Error[] = []

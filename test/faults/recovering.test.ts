@@ -358,9 +358,8 @@ describe('a stream that has permanently lost its majority', () => {
     const { stream } = await operator.recoverStream(name, { acceptLoss: true })
     for (const other of await operator.listStreams()) {
       if (![stream.id, cluster.file.cluster].includes(other.stream) && other.partitionOf == null) {
-        await (other.name === parcels.name
-          ? await operator.openStream(other.name)
-          : await operator.openStream(other.stream)).remove()
+        const opened = await operator.openStream(other.name === parcels.name ? other.name : other.stream)
+        await opened.remove()
       }
     }
     const folder = join(cluster.dir, 'backup')

@@ -164,7 +164,9 @@ describeServer('rclone', server => {
       signed = await archiveIn(server(), 'tls')
     })
     after(async () => {
-      await (proxy == null ? undefined : once(proxy.close(), 'close'))
+      if (proxy != null) {
+        await once(proxy.close(), 'close')
+      }
       await rm(folder, { recursive: true })
     })
 

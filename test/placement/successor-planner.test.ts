@@ -102,7 +102,9 @@ describe('the shards of the next segment', () => {
       incarnationOf: () => undefined,
       room: async () => ({ roomBytes: 2 ** 30, masterships: 0 }),
       reserve: async (peerId: string) => {
-        await (peerId === '2' && isSlow ? late.promise : undefined)
+        if (peerId === '2' && isSlow) {
+          await late.promise
+        }
         return { incarnation: INCARNATION }
       },
       release: async (peerId: string) => released.push(peerId)

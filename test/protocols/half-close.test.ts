@@ -135,7 +135,9 @@ for (const isEarly of [false, true]) {
     it('gets a failure from a subscription', async () => {
       const node = await start()
       await serveStreaming(node.gate, SUBSCRIBE, async function* (_, __, signal) {
-        await (signal.aborted ? undefined : once(signal, 'abort'))
+        if (!signal.aborted) {
+          await once(signal, 'abort')
+        }
         yield* []
       })
       const request = SUBSCRIBE.encodeRequest({ stream, session: '00'.repeat(16), blocks: 1 })

@@ -12,10 +12,6 @@ import type {
   ShardEvent
 } from '../../src/replication/index.js'
 
-export function hashText (hash: Uint8Array | undefined): string {
-  return hash == null ? 'none' : Buffer.from(hash.subarray(0, 3)).toString('hex')
-}
-
 export function frameText (frame: Frame): string {
   const kind = frame.kind === BlockKind.data ? '' : `${BlockKind[frame.kind]} `
   const sequence = frame.sequence === 0 ? '' : ` #${frame.sequence}${frame.count > 1 ? `-${frame.lastSequence}` : ''}`

@@ -35,7 +35,9 @@ async function run ({ level, from, to, profile }: Task): Promise<Finding[]> {
     try {
       const { counts, violation } = level === 'core'
         ? simulate({ seed, profile })
-        : await (level === 'node' ? simulateNodes(seed) : new OverloadSimulation(seed).run())
+        : level === 'node'
+        ? await simulateNodes(seed)
+        : await new OverloadSimulation(seed).run()
       findings.push({ level, seed, counts: { ...counts }, violation })
     } catch (err) {
       findings.push({ level, seed, counts: {}, violation: `broke the simulation: ${String(err)}` })

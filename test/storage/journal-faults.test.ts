@@ -195,7 +195,9 @@ describe('a journal on a slow or failing disk', () => {
       calls.path === JOURNAL_FILE
         ? {
           writeDurably: async (pieces, at) => {
-            await (isHeld ? held.promise : undefined)
+            if (isHeld) {
+              await held.promise
+            }
             await calls.writeDurably(pieces, at)
           }
         }
@@ -224,7 +226,9 @@ describe('a journal on a slow or failing disk', () => {
         ? {}
         : {
           write: async (pieces, at) => {
-            await (isFailing ? undefined : slow.promise)
+            if (!isFailing) {
+              await slow.promise
+            }
             await calls.write(pieces, at)
           },
           datasync: async () => {
@@ -341,7 +345,10 @@ describe('a journal on a slow or failing disk', () => {
         ? {}
         : {
           writeDurably: async (pieces, at) => {
-            await (isFailing ? Promise.reject(broken('write')) : calls.writeDurably(pieces, at))
+            if (isFailing) {
+              throw broken('write')
+            }
+            await calls.writeDurably(pieces, at)
           }
         }
     await start()
@@ -363,12 +370,16 @@ describe('a journal on a slow or failing disk', () => {
     await disk.close()
     instead = calls => ({
       writeDurably: async (pieces, at) => {
-        await (calls.path === JOURNAL_FILE && isFailing
-          ? Promise.reject(broken('write'))
-          : calls.writeDurably(pieces, at))
+        if (calls.path === JOURNAL_FILE && isFailing) {
+          throw broken('write')
+        }
+        await calls.writeDurably(pieces, at)
       },
       datasync: async () => {
-        await (calls.path === 'idle' ? Promise.reject(broken('fdatasync')) : calls.datasync())
+        if (calls.path === 'idle') {
+          throw broken('fdatasync')
+        }
+        await calls.datasync()
       },
       read: async (target, at) => {
         reads += calls.path === JOURNAL_FILE ? 1 : 0
@@ -413,7 +424,10 @@ describe('a journal on a slow or failing disk', () => {
         await calls.writeDurably(pieces, at)
       },
       datasync: async () => {
-        await (failing.has(calls.path) ? Promise.reject(broken('fdatasync')) : calls.datasync())
+        if (failing.has(calls.path)) {
+          throw broken('fdatasync')
+        }
+        await calls.datasync()
       }
     })
     await start(4096)
@@ -465,9 +479,10 @@ describe('a journal on a slow or failing disk', () => {
       notes += calls.path === `${JOURNAL_FILE}.forgotten.new` ? 1 : 0
       return {
         writeDurably: async (pieces, at) => {
-          await (calls.path === JOURNAL_FILE && isFailing
-            ? Promise.reject(broken('write'))
-            : calls.writeDurably(pieces, at))
+          if (calls.path === JOURNAL_FILE && isFailing) {
+            throw broken('write')
+          }
+          await calls.writeDurably(pieces, at)
         }
       }
     }
@@ -493,7 +508,10 @@ describe('a journal on a slow or failing disk', () => {
         await calls.writeDurably(pieces, at)
       },
       datasync: async () => {
-        await (calls.path === 'idle' && isFailing ? Promise.reject(broken('fdatasync')) : calls.datasync())
+        if (calls.path === 'idle' && isFailing) {
+          throw broken('fdatasync')
+        }
+        await calls.datasync()
       }
     })
     await start()
@@ -518,16 +536,22 @@ describe('a journal on a slow or failing disk', () => {
     await disk.close()
     instead = calls => ({
       write: async (pieces, at) => {
-        await (calls.path === 'idle' && !isFailing ? hanging.promise : undefined)
+        if (calls.path === 'idle' && !isFailing) {
+          await hanging.promise
+        }
         await calls.write(pieces, at)
       },
       writeDurably: async (pieces, at) => {
-        await (calls.path === JOURNAL_FILE && isFailing && Buffer.concat(pieces).includes('0123456789')
-          ? Promise.reject(broken('write'))
-          : calls.writeDurably(pieces, at))
+        if (calls.path === JOURNAL_FILE && isFailing && Buffer.concat(pieces).includes('0123456789')) {
+          throw broken('write')
+        }
+        await calls.writeDurably(pieces, at)
       },
       datasync: async () => {
-        await (calls.path === 'idle' && isFailing ? Promise.reject(broken('fdatasync')) : calls.datasync())
+        if (calls.path === 'idle' && isFailing) {
+          throw broken('fdatasync')
+        }
+        await calls.datasync()
       }
     })
     await start()
@@ -557,13 +581,16 @@ describe('a journal on a slow or failing disk', () => {
     await disk.close()
     instead = calls => ({
       write: async (pieces, at) => {
-        await (calls.path === 'slow' && !isFailing ? slow.promise : undefined)
+        if (calls.path === 'slow' && !isFailing) {
+          await slow.promise
+        }
         await calls.write(pieces, at)
       },
       datasync: async () => {
-        await (['file', 'slow'].includes(calls.path) && isFailing
-          ? Promise.reject(broken('fdatasync'))
-          : calls.datasync())
+        if (['file', 'slow'].includes(calls.path) && isFailing) {
+          throw broken('fdatasync')
+        }
+        await calls.datasync()
       }
     })
     await start(64 * 1024)

@@ -209,7 +209,11 @@ describe('a disk with a journal', () => {
             case 'move': {
               const name = names[one.file]!
               await files[one.file]!.close()
-              await (one.do === 'move' ? disk.rename(name, 'moved') : disk.remove(name))
+              if (one.do === 'move') {
+                await disk.rename(name, 'moved')
+              } else {
+                await disk.remove(name)
+              }
               await (await filled(disk, 'new')).close()
               await disk.rename('new', name)
               files[one.file] = await disk.open(name, 'write')

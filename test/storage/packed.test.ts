@@ -147,7 +147,9 @@ describe('a packed segment', () => {
           const plain = await other.create(header)
           for (const { count, bytes, isCommitted } of all) {
             plain.append(Object.assign(append(store, lines(count, bytes)), { codec: undefined }))
-            await (isCommitted ? commit() : undefined)
+            if (isCommitted) {
+              await commit()
+            }
           }
           plain.append(appendSeal(store))
           await Promise.all([store.seal(), plain.seal()])
@@ -450,7 +452,9 @@ describe('a packed segment', () => {
 
     for (const isOpen of [true, false]) {
       for (let at = 20; at < original.length; at += at < 4096 ? 4_080 : at < original.length - 80 ? 61 : 7) {
-        await (isOpen ? undefined : store.close())
+        if (!isOpen) {
+          await store.close()
+        }
         fileOf(storage, 'packed')[at]! ^= 1 << at % 8
         const result = await storage.open(segment).then(scrub).catch((err: unknown) => err)
         if (at < partsEnd) {

@@ -107,7 +107,7 @@ try {
     await writeFile(join(folder, `${name}.key`), keys.privateKey.export({ type: 'pkcs8', format: 'pem' }))
   }
   const [oauth, args] = [await issuer.start(), process.argv.slice(2)]
-  process.exitCode = await (args[0] === '--record' ? record(oauth) : compare(oauth, args))
+  process.exitCode = args[0] === '--record' ? await record(oauth) : await compare(oauth, args)
 } finally {
   issuer.stop()
   await rm(folder, { recursive: true })

@@ -119,9 +119,13 @@ class Churn implements Changing {
     const data = join(this.#folder, name)
     await mkdir(data, { recursive: true })
     const process = new NodeProcess(name, { data, first, settings: SETTINGS, logFile: `${data}.log` })
-    await (first.length === 0 ? process.start() : this.#taken(`starting ${name}`, async () => {
+    if (first.length === 0) {
       await process.start()
-    }))
+    } else {
+      await this.#taken(`starting ${name}`, async () => {
+        await process.start()
+      })
+    }
     const member = {
       name,
       process,

@@ -43,9 +43,11 @@ export async function damageTail (folder: string, stream: string, dice: Dice): P
   const at = Math.max(0, bytes.findLastIndex(byte => byte !== 0) - dice.below(TAIL_BYTES))
   const file = await open(path, 'r+')
   try {
-    await (dice.next() < 0.5
-      ? file.write(Buffer.of(bytes[at]! ^ 1 << dice.below(8)), 0, 1, at)
-      : file.write(Buffer.alloc(SECTOR_BYTES), 0, SECTOR_BYTES, at - at % SECTOR_BYTES))
+    if (dice.next() < 0.5) {
+      await file.write(Buffer.of(bytes[at]! ^ 1 << dice.below(8)), 0, 1, at)
+    } else {
+      await file.write(Buffer.alloc(SECTOR_BYTES), 0, SECTOR_BYTES, at - at % SECTOR_BYTES)
+    }
   } finally {
     await file.close()
   }

@@ -78,12 +78,12 @@ export async function startKafkaLoad (client: Client, { kafkaServers, seed }: Wo
         await delay(CLEAN_EVERY_MS, undefined, { signal })
         // once the next segment is sealed too, no node knows that a consumer before a trimmed seal has missed nothing
         const before = Math.max(0, positions.get(topic)! - 1)
-        await (compact ? stream.compact({ signal }) : stream.trim({ before, signal }))
-          .catch((err: unknown) => {
-            if (!(err instanceof CatenaryError && err.retryable)) {
-              load.fail(`${topic.name} could not be ${topic.name}: ${(err as Error).message}`)
-            }
-          })
+        const cleaning = compact ? stream.compact({ signal }) : stream.trim({ before, signal })
+        await cleaning.catch((err: unknown) => {
+          if (!(err instanceof CatenaryError && err.retryable)) {
+            load.fail(`${topic.name} could not be ${topic.name}: ${(err as Error).message}`)
+          }
+        })
       }
     }
     load.add(clean())

@@ -50,7 +50,8 @@ const telling = setInterval(tell, TELL_MS)
 await Promise.all(
   options.streams.flatMap(stream =>
     Array.from({ length: stream.writers }, async (_, index) => {
-      await (stream.conditional ? writeConditionally : write)(client, stream, `${stream.name}-${index + 1}`)
+      const writeLines = stream.conditional ? writeConditionally : write
+      await writeLines(client, stream, `${stream.name}-${index + 1}`)
     })
   )
 )

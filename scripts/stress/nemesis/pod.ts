@@ -59,7 +59,11 @@ export class Pod implements Watched {
   /** SIGTERM lets it shut down cleanly, as when a pod is deleted; SIGKILL is the end of its machine. */
   async end (signal: 'SIGTERM' | 'SIGKILL' = 'SIGTERM'): Promise<void> {
     this.#isWanted = false
-    await (signal === 'SIGTERM' ? this.#process.stop() : this.#process.kill(signal))
+    if (signal === 'SIGTERM') {
+      await this.#process.stop()
+    } else {
+      await this.#process.kill(signal)
+    }
     await this.#running
   }
 

@@ -67,7 +67,11 @@ export async function kafkaChurn (brokers: readonly string[]): Promise<Record<st
         await produce({ transactionalId: `writer-${round % 10}` }, async producer => {
           const transaction = await producer.transaction()
           await transaction.send(records)
-          await (round % 3 === 0 ? transaction.abort() : transaction.commit())
+          if (round % 3 === 0) {
+            await transaction.abort()
+          } else {
+            await transaction.commit()
+          }
         })
     },
     'Kafka consumers': { everyMs: 30_000, creates: 1, run: async () => await consume('readers') },

@@ -179,7 +179,11 @@ describe('members of a group', () => {
       }
     }, ending.signal)
     ends.push(async () => {
-      await (clock instanceof ManualClock ? clock.until(member.leave()) : member.leave())
+      if (clock instanceof ManualClock) {
+        await clock.until(member.leave())
+      } else {
+        await member.leave()
+      }
       ending.abort()
       coordinator.end()
     })

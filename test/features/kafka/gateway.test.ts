@@ -302,7 +302,9 @@ describe('the Kafka gateway', () => {
         await expectAnswer(clients.at(-1)!)
       }
 
-      await (clients[0]!.closed ? undefined : once(clients[0]!, 'close'))
+      if (!clients[0]!.closed) {
+        await once(clients[0]!, 'close')
+      }
       await expectAnswer(clients[1]!)
     } finally {
       clients.forEach(client => client.destroy())

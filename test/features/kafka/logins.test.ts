@@ -97,7 +97,9 @@ describe('the logins of Kafka clients', () => {
     folder = await mkdtemp(join(tmpdir(), 'catenary-logins-'))
     ;[clock, vault, passwords, isCatalogUp] = [new ManualClock(), await vaultOf('a'.repeat(32)), new Map(), true]
     const recheck = async (): Promise<void> => {
-      await (isCatalogUp ? undefined : Promise.reject(new Error('no majority')))
+      if (!isCatalogUp) {
+        throw new Error('no majority')
+      }
     }
     const runtime = {
       cluster: someId(1),

@@ -118,7 +118,9 @@ export class TransactionalClient {
   }
 
   async commitOffset (groupId: string, name: string, committedOffset: number, member: object = {}): Promise<number> {
-    await (this.#repeats ? this.createGroup(groupId) : undefined)
+    if (this.#repeats) {
+      await this.createGroup(groupId)
+    }
     const topics = [{ name, partitions: [{ partitionIndex: 0, committedOffset }] }]
     const codeOf = ({ topics }: ResponseOf<'TxnOffsetCommit'>): number => topics![0]!.partitions![0]!.errorCode!
 

@@ -56,7 +56,7 @@ describe('a pipeline that is stopped, or can not write', () => {
   /** No append to the stream is answered, and none is written, until it returns is called. */
   const cut = (node: FakeNode, { id }: Stream): () => void => {
     const append = node.append.bind(node)
-    node.append = async request => await (request.stream === id ? new Promise<never>(() => {}) : append(request))
+    node.append = async request => request.stream === id ? await new Promise<never>(() => {}) : await append(request)
 
     return () => {
       node.append = append

@@ -90,7 +90,9 @@ export function misjudge (
   const { putShard } = Object.getOwnPropertyDescriptors(NodeState.prototype)
   if (broken.has('trusted-tail')) {
     NodeState.prototype.putShard = async function (record, mark) {
-      await (record.unsyncedBoot === LOST_BOOT ? undefined : putShard.value!.call(this, record, mark))
+      if (record.unsyncedBoot !== LOST_BOOT) {
+        await putShard.value!.call(this, record, mark)
+      }
     }
   }
   const made = [...broken].flatMap(mistake => {

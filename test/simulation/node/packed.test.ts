@@ -36,7 +36,11 @@ describe('a packed stream on simulated nodes', () => {
           const writing = (async () => {
             for (const text of texts) {
               const result = await stream.append(text.padEnd(RECORD_BYTES))
-              await (text.startsWith('secret') ? stream.erase([result], { delayMs: 0 }) : kept.push(text))
+              if (text.startsWith('secret')) {
+                await stream.erase([result], { delayMs: 0 })
+              } else {
+                kept.push(text)
+              }
             }
           })()
           await cluster.pass(random(cluster.random) * 600)

@@ -51,7 +51,11 @@ export class ProducerSimulation extends RaceCluster {
       for (let round = 0; round < ROUNDS; round++) {
         await this.pass(500 + 500 * random(this.random))
         await this.until(this.#shorten(topic, isCompacted))
-        await (random(this.random) < 0.6 ? this.#pauseMaster() : this.#loseAnswers())
+        if (random(this.random) < 0.6) {
+          await this.#pauseMaster()
+        } else {
+          await this.#loseAnswers()
+        }
       }
       this.#isTroubled = false
       await this.pass(HEAL_MS, () => this.#working === 0)
@@ -89,7 +93,8 @@ export class ProducerSimulation extends RaceCluster {
   /** Compacts the topic, in which all keys differ, or trims what was read. */
   async #shorten (topic: Stream, isCompacted: boolean): Promise<void> {
     await this.#read(topic)
-    await (isCompacted ? topic.compact() : topic.trim({ before: this.#readTo })).then(() => {
+    const shortening = isCompacted ? topic.compact() : topic.trim({ before: this.#readTo })
+    await shortening.then(() => {
       this.coverage.count(isCompacted ? 'compactions' : 'trims')
     }, (err: unknown) => {
       must(err instanceof CompactionError || isRetryable(err), () => `the topic can't be shortened: ${String(err)}`)

@@ -103,9 +103,11 @@ export class RecoverySimulation extends CalmCluster {
     let workers = this.#startWorkers()
     await this.pass(1_000 + 1_000 * random(this.random))
     // an erasure would seal the target's segment, which no recovery can bring back. The pipeline writes a checkpoint
-    await (victim === 'whole target'
-      ? this.pass(CHECKPOINT_EVERY_MS)
-      : this.#erase(source, random(this.random) < 0.5 ? 0 : 3_000))
+    if (victim === 'whole target') {
+      await this.pass(CHECKPOINT_EVERY_MS)
+    } else {
+      await this.#erase(source, random(this.random) < 0.5 ? 0 : 3_000)
+    }
     if (victim !== 'whole target' && (this.#seed % BACKUPS_EVERY === 1 || this.#mistakes.includes('catalog-first'))) {
       await this.#backUp(source)
     }
@@ -162,7 +164,9 @@ export class RecoverySimulation extends CalmCluster {
         const [source, target] = [await client.openStream('source'), await client.openStream('target')]
         await source.pipe(target, { name: 'made', map: ({ data }) => valueOf(data).toUpperCase() }).catch(async err => {
           // it never skips blocks automatically, not even those that were lost
-          await (err instanceof TrimmedError ? target.pipeline('made').delete() : undefined)
+          if (err instanceof TrimmedError) {
+            await target.pipeline('made').delete()
+          }
           throw err
         })
       }

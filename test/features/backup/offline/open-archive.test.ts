@@ -173,7 +173,9 @@ describe('an archive without a cluster', () => {
           await signed.seal([0, 1, 2])
           await upload(store, signed, number)
         }
-        await (hasPages ? writePages(signed.seals) : undefined)
+        if (hasPages) {
+          await writePages(signed.seals)
+        }
       }
       const forks: unknown[] = []
 

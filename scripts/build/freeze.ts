@@ -3,7 +3,7 @@
  * three nodes with every shape of stream, a node with cells, a backup, an archive, proofs and a published log. It needs
  * Linux and GNU tar.
  *
- *   npm run freeze -- 0.3.0
+ *   npm run freeze -- 0.4.0
  */
 import '../../src/base/polyfill.js'
 import '../../test/chai.js'
@@ -45,6 +45,7 @@ import {
   USER
 } from '../../test/releases/release.js'
 import { createJobs, LEVEL_2 } from '../../test/upgrade/level-2.js'
+import { adminAt, LEVEL_3 } from '../../test/upgrade/level-3.js'
 import { scriptArguments } from '../script-arguments.js'
 import type { Client } from '../../src/api/index.js'
 import type { Contents } from '../../test/releases/contents.js'
@@ -60,7 +61,7 @@ const LEFT_OUT = /^LOG(\.old)?$/
 
 const { version } = scriptArguments(
   'Writes test/fixtures/releases/VERSION/',
-  cli => cli.positional('version', { demandOption: true, describe: 'the version of the release, such as 0.3.0' })
+  cli => cli.positional('version', { demandOption: true, describe: 'the version of the release, such as 0.4.0' })
 )
 const target = join(RELEASES, version)
 if (!/^\d+\.\d+\.\d+$/.test(version) || existsSync(target)) {
@@ -88,7 +89,7 @@ async function createFiles (home: string): Promise<ReadonlyMap<string, Model>> {
   const options = { ...await optionsIn(home), archive: join(home, 'archive'), trimDelayMs: 0 }
   const cluster = await LocalCluster.start(NODES, options)
   try {
-    const running = { home, cluster, kafkaPorts: options.kafkaPorts }
+    const running = { ...options, home, cluster }
     const operator = await cluster.operator()
     await operator.cluster.archive.enable()
     const models = await createShapes({ cluster, operator, folder: scratch, largeBytes: LARGE_BYTES })
@@ -96,6 +97,9 @@ async function createFiles (home: string): Promise<ReadonlyMap<string, Model>> {
     await processOrders(operator)
     await useKafka(operator, running)
     await useLevel2(operator, running)
+    for (const use of Object.values(LEVEL_3)) {
+      await use(operator, adminAt(options.httpPorts[0]!))
+    }
     await operator.cluster.archive.flush()
     for (const name of ['plain', 'packed', 'archived']) {
       await models.get(name)!.write(1) // so that open segments have records, too
@@ -238,6 +242,9 @@ function expectModels (described: Contents['cluster'], models: ReadonlyMap<strin
   expect(described['Kafka offsets']).to.equal(1)
   expect(described['share groups']).to.deep.equal({ floor: 1, lagBlocks: 3 })
   expect(described).to.nested.include({ 'ids of records[0].repeated': true, 'ids of records[1].repeated': true })
+  expect(described['records by header']).to.equal('0 4 8 12 20 24 28 32 40 44 48 52 60 64')
+  expect(described).to.nested.include({ 'HTTP writers[0].repeated': 'true', 'HTTP writers[1].status': 204 })
+  expect(described['HTTP records']).to.include({ text: 'notenote' })
 }
 
 async function describeAll<A extends unknown[]> (

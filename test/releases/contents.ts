@@ -15,6 +15,7 @@ import { RawClient } from '../features/kafka/raw-client.js'
 import { readPartition } from '../features/kafka/read-partition.js'
 import { brokersAt, TransactionalClient } from '../features/kafka/transactional-client.js'
 import { SHARE_GROUP } from '../upgrade/level-2.js'
+import { adminAt, HTTP_WRITERS } from '../upgrade/level-3.js'
 import { USER } from './release.js'
 import type { Client, Settings, Stream, StreamBlock, StreamRecord } from '../../src/api/index.js'
 import type { Running } from './release.js'
@@ -170,6 +171,26 @@ export const OF_CLUSTER: Readonly<Record<string, (client: Client, running: Runni
   async 'share groups' (client) {
     const { floor, lagBlocks } = await (await client.openStream('jobs')).group(`share.${SHARE_GROUP}`).info()
     return { floor, lagBlocks }
+  },
+
+  async 'records by header' (client) {
+    const events = await client.openStream('events')
+    const blocks = await collect(events.stream({ where: { headers: { type: 'Paid' } } }))
+    return blocks.map(block => block.text()).join(' ')
+  },
+
+  async 'HTTP writers' (_, { httpPorts }) {
+    const repeats = []
+    for (const given of HTTP_WRITERS) {
+      const { status, headers } = await adminAt(httpPorts[0]!).post('stream/notes', 'note', given)
+      repeats.push({ status, repeated: headers['catenary-repeated'], token: headers['catenary-token'] })
+    }
+    return repeats
+  },
+
+  async 'HTTP records' (_, { httpPorts }) {
+    const { text, offset, headers } = await adminAt(httpPorts[0]!).get('stream/notes')
+    return { text, offset, type: headers['content-type'] }
   },
 
   async 'Kafka quotas and configs of groups' (_, { kafkaPorts }) {

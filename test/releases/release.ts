@@ -15,13 +15,16 @@ export const NODES = 3
 export const KAFKA_SECRET_FILE = 'kafka-secret'
 export const USER = { name: 'billing', password: 'only for tests' }
 
-/** Running nodes, with the port of each for Kafka clients. */
+/** Running nodes, with the ports of each for Kafka's clients and for the HTTP API. */
 export interface Running {
   /** has the other files of the release */
   readonly home: string
   readonly cluster: LocalCluster
   readonly kafkaPorts: readonly number[]
+  readonly httpPorts: readonly number[]
 }
+
+type Ports = Pick<Running, 'kafkaPorts' | 'httpPorts'>
 
 /** Unpacks the files in a release's folder, and returns the temporary folder that has them. */
 export async function unpack (release: string): Promise<string> {
@@ -32,13 +35,16 @@ export async function unpack (release: string): Promise<string> {
 }
 
 /** Returns the options of nodes whose files are in `home`. */
-export async function optionsIn (home: string, nodes = NODES): Promise<LocalOptions & Pick<Running, 'kafkaPorts'>> {
-  return { kafkaPorts: await freePorts(nodes), passwordSecret: join(home, KAFKA_SECRET_FILE), http: '0' }
+export async function optionsIn (home: string, nodes = NODES): Promise<LocalOptions & Ports> {
+  const ports = await freePorts(2 * nodes)
+  const passwordSecret = join(home, KAFKA_SECRET_FILE)
+
+  return { kafkaPorts: ports.slice(0, nodes), httpPorts: ports.slice(nodes), passwordSecret, http: '0' }
 }
 
 /** Starts the unpacked nodes. */
 export async function openNodes (home: string): Promise<Running> {
   const options = { ...await optionsIn(home), archive: join(home, 'archive') }
 
-  return { home, cluster: await LocalCluster.open(join(home, 'cluster'), options), kafkaPorts: options.kafkaPorts }
+  return { ...options, home, cluster: await LocalCluster.open(join(home, 'cluster'), options) }
 }

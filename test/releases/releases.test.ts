@@ -211,7 +211,7 @@ for (const version of readdirSync(RELEASES).filter(name => /^\d/.test(name))) {
       before(async () => {
         const [location, options] = [join(home, 'restored-backup'), await optionsIn(home, 1)]
         const cluster = await LocalCluster.restore(location, 1, { ...options, keyFile: join(home, OPERATOR_KEY_FILE) })
-        running = { home, cluster, kafkaPorts: options.kafkaPorts }
+        running = { ...options, home, cluster }
         client = await cluster.operator()
         await restoreFully(client, location)
       })

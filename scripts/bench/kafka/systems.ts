@@ -50,7 +50,7 @@ export const KAFKA: System = { name: 'Kafka', start: async (folder, java) => awa
 
 /** It flushes before it acknowledges, and uses TLS between brokers, as Catenary does. */
 export const SAFE_KAFKA: System = {
-  name: 'Kafka, flushing and with TLS',
+  name: 'Kafka with syncs and TLS',
   isSlowToFlush: true,
 
   async start (folder, java) {

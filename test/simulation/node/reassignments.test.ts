@@ -168,6 +168,16 @@ describe('a reassignment of a partition with sealed segments', () => {
     expect((await cluster.until(stream.info())).settings.replication).to.equal(3)
   })
 
+  it('stays listed while its old and its new node are both down', async () => {
+    await create([1])
+    await reassign([2])
+    cluster.machines[0]!.die(true)
+    cluster.machines[1]!.die(true)
+    await cluster.pass(3_000)
+
+    expect(await moves()).to.deep.equal([{ replicas: [2], addingReplicas: [2], removingReplicas: [] }])
+  })
+
   it('keeps a draining node that has the only copy, although that belongs on another node by now', async () => {
     await create([1])
     await reassign([2])

@@ -120,8 +120,10 @@ function assignedReplicas (facts: PartitionFacts, assigned: readonly string[]): 
   const hasAll = (peer: string): boolean => hasHistory(peer) && copiesOn(peer, facts)?.hasNewest === true
   // The partition may have reached its new nodes just after the copies were counted.
   const hasMoved = count != null && (count.hasMoved || !areOnSameNodes(count.newest.shards, shards))
+  // Only a node with the earlier segments is sure to know where they were written.
+  const mayHaveMoved = count != null && count.segments > 1 && !count.nodes.some(node => node.hasHistory)
   // A replica that has had every segment from the start is not being added, even if it is down or lags.
-  const isCopying = hasMoved && facts.isAssignmentReached !== true && !assigned.every(hasHistory)
+  const isCopying = (hasMoved || mayHaveMoved) && facts.isAssignmentReached !== true && !assigned.every(hasHistory)
   if (isPlaced && !isCopying) {
     return { all: assigned, inSync: assigned.filter(peer => count == null ? peer === leader : hasAll(peer)) }
   }

@@ -88,7 +88,8 @@ export function counted (
 export function asNeeded (held: CountedSegment, remaining: readonly CellPlace[]): NeededSegment | undefined {
   const { segment, name, number, isOpen, shards, bytes, count, holders } = held
   const copies = countNodes(remaining.filter(({ peerId }) => holders.includes(peerId)))
-  const wanted = Math.min(count.newest.replication, countNodes(remaining))
+  // No node remains if all others are draining or lost, but a segment still needs a copy.
+  const wanted = Math.min(count.newest.replication, Math.max(1, countNodes(remaining)))
   const isLost = isOpen ? copies < majority(shards) : copies === 0
 
   return isOpen || copies < wanted ? { segment, name, number, isOpen, copies, wanted, bytes, isLost } : undefined

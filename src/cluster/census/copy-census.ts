@@ -7,7 +7,7 @@ import { withTimeout } from '../../base/deadline.js'
 import { COUNTED_MAX } from '../../chain/pb/options.pb.js'
 import { dialCalls } from '../../protocols/wire/calls.js'
 import { REDUNDANCY } from '../../protocols/redundancy/calls.js'
-import { countCopies } from './count-copies.js'
+import { countCopies, isEndKnown } from './count-copies.js'
 import { inventoryOf, newestListedOf } from './inventory.js'
 import type { Shard, StreamId } from '../../chain/index.js'
 import type { DialerOf } from '../../protocols/wire/calls.js'
@@ -97,7 +97,7 @@ export class CopyCensus {
   /**
    * Like `count`, as if a node were gone with all its cells. A count's `nodes` still has what they have. A companion
    * isn't counted with its stream. All cells are asked, because the caller decides whose copies count, and how many it
-   * needs.
+   * needs. A stream whose end isn't known has no `copies`, because any node that is down may have a later segment.
    */
   async countWithout (node: string, streams: readonly StreamId[]): Promise<CopyCount[]> {
     const tallies = streams.flatMap(stream => this.#tallyOf(stream) ?? [])
@@ -105,7 +105,10 @@ export class CopyCensus {
     const members = this.#options.members.cells()
     const leaving = this.#cellsOf(node)
 
-    return tallies.map(tally => countCopies(tally, undefined, members, leaving))
+    return tallies.map(tally => {
+      const count = countCopies(tally, undefined, members, leaving)
+      return isEndKnown(tally) || this.#isUnrestored(tally.stream) ? count : { ...count, copies: 0 }
+    })
   }
 
   /** Counts one page of all streams without a node. @throws if the catalog can't be read to its end */

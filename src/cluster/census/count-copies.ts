@@ -2,7 +2,7 @@
  * Combines the inventories of nodes (their reports of the segments that they have) into the number of copies that a
  * stream has. This file does no I/O.
  */
-import { isSameShard } from '../../chain/index.js'
+import { isSameShard, majority } from '../../chain/index.js'
 import { activeMembers, areOnSameNodes, shardsWanted } from '../../placement/holders.js'
 import { countByZone, zonesApart } from '../../placement/zones.js'
 import { countNodes, hostAmong, nodesOf } from '../../base/members.js'
@@ -101,12 +101,30 @@ export function countCopies (
   }
 }
 
-function surveyOf ({ newest: announced, archivedBelow, answers }: CountedStream): Survey {
+/**
+ * Returns true if the stream can't have a later segment than the answers name. Otherwise the silent shards may have
+ * sealed the newest one, and the stream may have continued on any node.
+ */
+export function isEndKnown (counted: CountedStream): boolean {
+  const { answers } = counted
+  const { number, shards } = newestOf(counted)
+  const silent = shards.filter(shard => !answers.some(({ node }) => isSameShard(shard, node)))
+  // A node that has a sealed segment knows its successor, so the newest one is only sealed in a locked stream.
+  const isLocked = answers.some(({ inventory }) => covers(inventory?.sealed ?? [], { from: number, to: number + 1 }))
+
+  return isLocked || silent.length < majority(shards.length)
+}
+
+/** Heights decide, because a recovery uses the numbers of lost segments again, but never their heights. */
+function newestOf ({ newest, answers }: CountedStream): NewestListed {
+  return answers.flatMap(({ inventory }) => inventory?.newest ?? [])
+    .reduce((best, next) => next.baseHeight >= best.baseHeight ? next : best, newest)
+}
+
+function surveyOf (counted: CountedStream): Survey {
+  const { archivedBelow, answers } = counted
   const inventories = answers.flatMap(({ inventory }) => inventory ?? [])
-  // The newest segment is chosen by its base height, because a recovery uses the numbers of lost segments again, but
-  // never their heights.
-  const newest = inventories.map(inventory => inventory.newest)
-    .reduce((best, next) => next.baseHeight >= best.baseHeight ? next : best, announced)
+  const newest = newestOf(counted)
   const firstKept = Math.min(newest.number, Math.max(0, ...inventories.map(inventory => inventory.firstKept)))
   // The end of a stream is never archived. So a segment follows the archived ones, even if no answer names it.
   const needed = { from: Math.max(firstKept, archivedBelow), to: Math.max(newest.number, archivedBelow) + 1 }

@@ -282,7 +282,7 @@ describe('the members of a cluster, in its catalog', () => {
   it('stay if they are resumed, even if another node was going to replace them', () => {
     apply(state, ticket(), admit(TICKET, ALICE), drain(OPERATOR, ALICE), ticket(1, undefined, ALICE))
     expect(apply(state, signed(OPERATOR, { nodeResumed: { peerId: ALICE } }), admit(TICKET, STRANGER))[1]).to.have
-      .property('message').that.includes('already used')
+      .property('message').that.includes('was resumed')
     expect(names()).to.deep.equal([NODE, ALICE].sort())
   })
 
@@ -364,7 +364,7 @@ function makeMembership (
     clusterFile: { nodes: [], asOf },
     host: { addresses: () => [] },
     storage: { incarnation: FOLDER },
-    catalogStream: { append: async () => 0 },
+    catalogStream: { append: async () => 0, submit: async () => 0, catchUp: async () => {} },
     events,
     clock: new ManualClock(),
     log: memoryLog()

@@ -1,10 +1,15 @@
 /** A node that is down isn't removed without `acceptLoss` while it has the only copy of something. */
 import { expect } from 'chai'
 import { backup, restore } from '../../src/features/backup/index.js'
+import { idToHash, signCommand } from '../../src/chain/index.js'
+import { readTicket } from '../../src/client/admin/ticket.js'
+import { isPlacedOn } from '../../src/placement/holders.js'
+import { peerIdOf } from '../../src/transport/keys.js'
 import { mountStore } from '../cluster/memory-directory.js'
-import { failureOf } from '../cluster/eventually.js'
+import { eventually, failureOf } from '../cluster/eventually.js'
 import { VirtualCluster } from '../cluster/virtual-cluster.js'
-import type { Client } from '../../src/api/surface.js'
+import type { Client, Stream } from '../../src/api/surface.js'
+import type { VirtualOptions } from '../cluster/virtual-cluster.js'
 
 describe('the removal of a dead node with the only copy of a stream', () => {
   let cluster: VirtualCluster
@@ -91,5 +96,96 @@ describe('the removal of a dead node with the only copy of a stream', () => {
 
     await cluster.sleep(120_000)
     await client.cluster.remove(node, { force: true })
+  })
+})
+
+describe('a node with the only copy of a stream', () => {
+  let cluster: VirtualCluster
+  let client: Client
+
+  afterEach(async () => {
+    await cluster.stop()
+  })
+
+  const peerOf = (index: number): string => cluster.file.nodes[index]!.peerId
+
+  /** Continues a stream on these nodes, as a reassignment does. */
+  async function assign (stream: Stream, nodes: readonly number[]): Promise<void> {
+    const { catalogStream, heads } = cluster.world.machines[1]!.life!.core!.runtime
+    const peers = nodes.map(peerOf)
+    await catalogStream.submit({ shardsAssigned: { streamId: idToHash(stream.id), peers } })
+    await stream.alter({ replication: nodes.length })
+    await eventually('the stream has moved', () => isPlacedOn(heads.of(stream.id)!.descriptor.shards, peers))
+  }
+
+  async function start (count: number, options: VirtualOptions): Promise<void> {
+    cluster = await VirtualCluster.start(count, { gossipLoss: 1, ...options })
+    client = await cluster.operator()
+    await client.access.grant({ subject: '@nodes', rights: ['admin'], streams: '*' })
+  }
+
+  it("isn't removed while it is down, if the only shard that answers has missed the stream's move to it", async () => {
+    await start(6, { repairDelayMs: 3_600_000 })
+    for (const index of [1, 2, 5]) {
+      await client.cluster.drain(peerOf(index))
+    }
+    const orders = await client.createStream('orders')
+    for (const index of [1, 2, 5]) {
+      await client.cluster.resume(peerOf(index))
+    }
+    await orders.append('old', { ack: 'all' })
+    await cluster.sleep(3_000)
+    cluster.killNode(0)
+    await assign(orders, [5])
+    await orders.append('only there')
+    for (const index of [1, 2, 3, 4, 5]) {
+      cluster.killNode(index)
+    }
+    await Promise.all([0, 1, 2].map(async index => await cluster.startNode(index)))
+    await cluster.sleep(5_000)
+
+    const needed = await client.cluster.needed(peerOf(5))
+    expect(needed.filter(({ isLost }) => isLost).map(({ name, segment }) => [name, segment]))
+      .to.deep.equal([['orders', undefined]])
+    expect(await failureOf(client.cluster.remove(peerOf(5), { force: true }))).to.have.property('name', 'NodeLossError')
+  })
+
+  it('is still needed if all other nodes are draining or lost', async () => {
+    await start(4, { lostAfterMs: 2_000 })
+    const orders = await client.createStream('orders', { replication: 1 })
+    await assign(orders, [0])
+    await orders.append('one')
+    await orders.lock()
+    cluster.killNode(3)
+    await eventually('a node is lost', async () => (await client.cluster.nodes()).some(({ lost }) => lost != null))
+    for (const index of [1, 2, 0]) {
+      await client.cluster.drain(peerOf(index))
+    }
+
+    const needed = await client.cluster.needed(peerOf(0))
+    expect(needed.findLast(({ name }) => name === 'orders')).to.include({ copies: 0, wanted: 1, isLost: true })
+  })
+
+  it("isn't replaced by a ticket from before its return", async () => {
+    await start(4, {})
+    cluster.killNode(3)
+    await cluster.sleep(3_000)
+    const { signer } = readTicket(await client.cluster.replace(peerOf(3)))
+    await cluster.startNode(3)
+    await cluster.sleep(5_000)
+    const orders = await client.createStream('orders', { replication: 1 })
+    await assign(orders, [3])
+    await orders.append('only there')
+    await cluster.stopNode(3)
+
+    const { catalogStream, clock } = cluster.world.machines[0]!.life!.core!.runtime
+    const place = { peerId: peerIdOf(cluster.newKey()), name: '', zone: '', addresses: [] }
+    const admission = await signCommand(
+      { nodeAdmitted: { ...place, incarnation: new Uint8Array(16) } },
+      { cluster: cluster.file.cluster, signer, nonce: clock.randomHex(16), issuedAt: clock.nowMicros() }
+    )
+    await catalogStream.append(admission, clock.timeout(5_000))
+    await cluster.sleep(1_000)
+    expect((await client.cluster.nodes()).map(({ peerId }) => peerId)).to.have.members([0, 1, 2, 3].map(peerOf))
   })
 })

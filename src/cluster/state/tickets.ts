@@ -100,6 +100,11 @@ export function checkTicket (
       `The ticket was issued by ${ticket.by}, who is no longer an operator: get a new ticket`
     )
   }
+  if (ticket.uses === 0 && members.has(ticket.replaces)) {
+    return new InvalidArgumentError(
+      `The ticket no longer replaces ${ticket.replaces}: it was withdrawn, or that node has returned or was resumed`
+    )
+  }
 
   return isValid(ticket, standing.timestamp)
     ? undefined

@@ -128,6 +128,19 @@ describe('a backup', () => {
         .with.property('message').that.includes('has taken jobs from run 2')
     })
 
+    it('reports no success for that run after the earlier one was restored', async () => {
+      await replaceCluster()
+      await restore(client, BACKUP)
+      const { moment, streams, skipped } = await restore(client, BACKUP, { run: 2 })
+
+      expect([moment, streams.map(({ name }) => name)]).to.deep.equal([undefined, ['results']])
+      expect(skipped.map(({ name }) => name)).to.have.members(['jobs', 'jobs/groups/workers'])
+      expect(skipped.find(({ name }) => name === 'jobs')!.reason).to.include('has cut it at height 2')
+      expect(await textsOf('jobs')).to.deep.equal(['one', 'two'])
+      expect((await restore(client, BACKUP, { run: 1 })).skipped).to.deep.equal([])
+      expect((await restore(client, BACKUP)).skipped).to.deep.equal([])
+    })
+
     it('takes copies from one run', async () => {
       await cluster.startNode(node)
 
@@ -144,6 +157,29 @@ describe('a backup', () => {
 
       expect(await runNumbers()).to.deep.equal([1, 2, 3, 4])
     })
+  })
+
+  it('finishes an interrupted restore, but reports the records that another run would have had', async () => {
+    await start(1)
+    const orders = await client.createStream('orders', { segmentBytes: 64 * 1024 })
+    for (let count = 0; count < 20; count++) {
+      await orders.append('order'.padEnd(7_500))
+    }
+    await backup(client, BACKUP)
+    await orders.append('later')
+    await backup(client, BACKUP)
+    await replaceCluster()
+    const stop = new AbortController()
+    const onProgress = ({ bytes }: { readonly bytes: number }): void => {
+      if (bytes > 0) {
+        stop.abort(new Error('killed'))
+      }
+    }
+    await failureOf(restore(client, BACKUP, { run: 1, signal: stop.signal, onProgress }))
+    const { moment, skipped } = await restore(client, BACKUP, { run: 2 })
+
+    expect([moment, skipped.map(({ name }) => name)]).to.deep.equal([undefined, ['orders']])
+    expect(await textsOf('orders')).to.deep.equal(Array(20).fill('order'))
   })
 
   it('brings back all partitions of a purged stream, although its last run lacks one', async () => {

@@ -165,9 +165,14 @@ async function planStage (
       try {
         const { isNeeded, ...step } = await stepOf(restoring, { ...candidate, ...part }, state, added)
         const recovery = step.plan.needs === 'nothing' ? step.plan.recovery : undefined
+        const isRepeated = recovery != null && recoverer.isRecent(recovery)
+        const reason = whyCutEarlier(step)
+        if (reason != null && (isNeeded || isRepeated)) {
+          skipped.push({ name, reason })
+        }
         if (isNeeded) {
           steps.push(step)
-        } else if (recovery != null && recoverer.isRecent(recovery)) {
+        } else if (isRepeated && reason == null) {
           repeated.push({ ...part, recovery, missing: [] })
         }
       } catch (err) {
@@ -189,6 +194,23 @@ async function planStage (
   unique.sort((a, b) => placeOf(a) - placeOf(b) || compareNames(a.planned.name, b.planned.name))
 
   return { steps: unique, repeated, skipped, purged }
+}
+
+/**
+ * Returns why a stream doesn't get all blocks of its run; undefined if it does. A recovery can't be undone, so a restore
+ * of a later run doesn't bring back what an earlier restore has cut off.
+ */
+function whyCutEarlier ({ plan, found }: Step): string | undefined {
+  if (plan.needs === 'signing' || found == null) {
+    return undefined
+  }
+  const recovery = plan.needs === 'serving' ? plan.signed.recovery : plan.recovery
+  const { end, recoveries = [] } = found.backedUp
+  if (recovery == null || end <= recovery.cut || recoveries.some(({ id }) => id === recovery.id)) {
+    return undefined
+  }
+
+  return `an earlier restore or recovery has cut it at height ${recovery.cut}, so it doesn't get the later blocks of run ${found.manifest.run}. To get them as a copy, pass --prefix`
 }
 
 /** @throws {InvalidArgumentError} if no key may sign a recovery, or the archive lacks data and that isn't accepted */

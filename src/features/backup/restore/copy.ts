@@ -28,6 +28,8 @@ import { openPipelineStream, producerOf, recordOrigin } from '../../pipelines/cl
 import { copiedRecord } from '../../../client/write/copied-record.js'
 import { SequenceWriter } from '../../../client/write/sequence-writer.js'
 import { Partitions } from '../../../client/partitions/partitions.js'
+import { latestLists } from './former-entries.js'
+import type { StreamLists } from '../../../access/rules.js'
 import type { Height, HeightRange, StreamId, Timestamp } from '../../../chain/index.js'
 import type { CoreClient } from '../../../client/core-client.js'
 import type { Partition } from '../../../client/partition.js'
@@ -74,6 +76,8 @@ export async function copyStreams (
     ? await currentCatalog(client, cluster, signal)
     : await backedUpCatalog(runs.folder, signal)
   const originals = await entriesInRuns(restoring, chosen)
+  // The lists in a run may name keys whose permissions were revoked since.
+  const lists = await latestLists(chosen.map(({ backedUp }) => backedUp.id), restoring, cluster, state)
 
   let done = 0
   const copies = (await inParallel(wholes, STREAMS_AT_ONCE, async partitions => {
@@ -105,7 +109,7 @@ export async function copyStreams (
   })).flat()
   // Permissions are set last, so that other clients can only write to complete streams.
   for (const { manifest, backedUp, target } of copies) {
-    await finish(client, backedUp, { target, copier: copierOf(manifest) }, signal)
+    await finish(client, backedUp, { target, copier: copierOf(manifest), lists: lists.get(backedUp.id) }, signal)
   }
 
   return {
@@ -407,16 +411,17 @@ async function stateOf (
 }
 
 /**
- * Finishes a copy. The copy gets the original's compaction setting. It gets the original's permissions too, unless the
- * copy already has permissions. If the original was locked, the copy is locked.
+ * Finishes a copy. The copy gets the original's compaction setting. It gets the original's latest permissions too,
+ * unless the copy already has permissions. If the original was locked, the copy is locked.
  */
 async function finish (
   client: CoreClient,
   { id, settings, isLocked }: BackedUpStream,
-  { target, copier }: { readonly target: Partition, readonly copier: string },
+  { target, copier, lists }: { readonly target: Partition, readonly copier: string, readonly lists?: StreamLists },
   signal: AbortSignal
 ): Promise<void> {
-  const { writers, readers, admins, compact } = settings
+  const { compact } = settings
+  const { writers, readers, admins } = lists ?? settings
   const now = target.settings
   // Compaction is only turned on after the copying, because a compacted stream rejects records without keys. The
   // original may have such records from before its compaction was turned on.

@@ -3,15 +3,17 @@
  * have them, including the changes after the backup.
  */
 import { subjectOf } from '../../../access/users.js'
+import { fromBase64 } from '../../../chain/index.js'
 import { access } from '../../../cluster/state/access.js'
 import { foundCatalog, partOf } from '../../../cluster/state/catalog-state.js'
 import { recordOf, streams } from '../../../cluster/state/streams.js'
-import { applyNew } from '../sources/catalog-replay.js'
+import { applyNew, replayCatalog } from '../sources/catalog-replay.js'
 import type { Rule, StreamLists } from '../../../access/rules.js'
 import type { CatalogCommand, StreamId } from '../../../chain/index.js'
 import type { FormerEntry } from '../../../chain/pb/catalog.pb.js'
 import type { CatalogState } from '../../../cluster/state/catalog-state.js'
 import type { NamedStream } from '../../../cluster/state/streams.js'
+import type { ReplayObserver } from '../sources/catalog-replay.js'
 import type { Step } from './plan.js'
 import type { Restoring } from './types.js'
 
@@ -21,23 +23,87 @@ interface Removed {
   readonly rules: ReadonlyArray<readonly [key: string, rule: Rule]>
 }
 
+/** The catalog's state after a replay that has kept the permissions of some purged streams. */
+interface Replayed {
+  readonly state: CatalogState
+  /** the entry that each of these streams had when it was last purged */
+  readonly purged: ReadonlyMap<StreamId, NamedStream>
+}
+
 /** Returns what the catalog had for each of these purged streams, without the permissions that were revoked since. */
 export async function formerEntries (
-  { client, runs, signal }: Restoring,
+  restoring: Restoring,
   steps: readonly Step[]
 ): Promise<Map<StreamId, FormerEntry>> {
-  const catalog = await client.openPartition(runs.folder.cluster, { signal })
-  const state = foundCatalog(catalog.genesis!)
+  const ids = steps.map(({ planned }) => planned.stream)
+  const { state, purged } = await replayKeeping(ids, restoring, restoring.runs.folder.cluster)
+  // Like a write, a lock is lost if it came after the backup. A lock that had begun by then is completed.
+  const locked = new Set(steps.filter(({ plan }) => plan.cut.isLocked).map(({ planned }) => planned.partOf))
+
+  return new Map([...purged].map(([stream, { isLockOrdered, ...named }]) => [
+    stream,
+    entryOf(state, locked.has(named.name) ? { ...named, isLockOrdered } : named)
+  ]))
+}
+
+/**
+ * Returns the latest lists of writers, readers and admins, including those of the streams in `ids` that were purged.
+ *
+ * @param cluster - the client's cluster
+ * @param state - the newest known state of the catalog of the backup's cluster
+ */
+export async function latestLists (
+  ids: readonly StreamId[],
+  restoring: Restoring,
+  cluster: StreamId,
+  state: CatalogState
+): Promise<ReadonlyMap<StreamId, StreamLists>> {
+  const { lists } = partOf(state, access)
+  const purged = ids.filter(id => !lists.has(id))
+  if (purged.length === 0) {
+    return lists
+  }
+  const replayed = await replayKeeping(purged, restoring, cluster)
+
+  return partOf(replayed.state, access).lists
+}
+
+/**
+ * Replays the catalog of the backup's cluster, and keeps the permissions of these streams when they are purged.
+ *
+ * @param cluster - the client's cluster. If the backup is of another cluster, the catalog comes from its newest run
+ */
+async function replayKeeping (
+  ids: readonly StreamId[],
+  { client, runs: { folder }, signal }: Restoring,
+  cluster: StreamId
+): Promise<Replayed> {
+  if (cluster === folder.cluster) {
+    const catalog = await client.openPartition(cluster, { signal })
+    const keeper = purgedKeeper(ids, foundCatalog(catalog.genesis!))
+    await applyNew(catalog, keeper.state, signal, keeper)
+    return keeper
+  }
+  const { catalog } = await folder.manifest()
+  const keeper = purgedKeeper(ids, foundCatalog(fromBase64(catalog.genesis)))
+  await replayCatalog(folder, catalog, keeper.state, signal, keeper)
+
+  return keeper
+}
+
+function purgedKeeper (ids: readonly StreamId[], state: CatalogState): Replayed & ReplayObserver {
   const rules = partOf(state, access)
   const { byId } = partOf(state, streams)
-  const last = new Map<StreamId, Removed>()
+  const purged = new Map<StreamId, NamedStream>()
   const isPurge = ({ change }: CatalogCommand): boolean => change.streamPurged != null
   let removed: Removed[] = []
 
-  await applyNew(catalog, state, signal, {
+  return {
+    state,
+    purged,
     before (command) {
       if (isPurge(command)) {
-        removed = steps.flatMap(({ planned }) => removedIn(state, planned.stream) ?? [])
+        removed = ids.flatMap(id => removedIn(state, id) ?? [])
       }
     },
     applied (command) {
@@ -46,20 +112,12 @@ export async function formerEntries (
       }
       // This state keeps the permissions, so that later revocations reach them as they reach those of a removed stream.
       for (const one of removed.filter(({ named }) => !byId.has(named.stream))) {
-        last.set(one.named.stream, one)
+        purged.set(one.named.stream, one.named)
         rules.lists.set(one.named.stream, one.lists)
         one.rules.forEach(([key, rule]) => rules.rules.set(key, rule))
       }
     }
-  })
-
-  // Like a write, a lock is lost if it came after the backup. A lock that had begun by then is completed.
-  const locked = new Set(steps.filter(({ plan }) => plan.cut.isLocked).map(({ planned }) => planned.partOf))
-
-  return new Map([...last].map(([stream, { named: { isLockOrdered, ...named } }]) => [
-    stream,
-    entryOf(state, locked.has(named.name) ? { ...named, isLockOrdered } : named)
-  ]))
+  }
 }
 
 function removedIn (state: CatalogState, stream: StreamId): Removed | undefined {

@@ -29,7 +29,7 @@ import type { BackupFolder } from '../folder/backup-folder.js'
 import type { BackedUpStream } from '../folder/manifest.js'
 
 /** Watches a replay of the catalog. */
-interface ReplayObserver {
+export interface ReplayObserver {
   /** is called with each command before the command is checked */
   before?(command: CatalogCommand): void
   /** is called with each valid command after the command was applied */

@@ -294,6 +294,28 @@ describe('the library, for a program in TypeScript', () => {
     expect(await storedBy({ schema: optional, encode: ({ part }) => ({ part }) }, value)).to.equal('failed')
   })
 
+  it('refuses an encode after which a reader would get another value', async () => {
+    const withDefault = v.object({ part: v.optional(v.string(), 'user') })
+    const day = (date: Date): string => date.toISOString().slice(0, 10)
+    const cases: Array<[Schema, (part: never) => unknown, string]> = [
+      [withDefault, () => undefined, 'admin'],
+      [converting(BigInt), (part: bigint) => String(Number(part)), '9007199254740993'],
+      [converting(text => new Date(text)), day, '2030-01-31T10:00:00Z'],
+      [converting(text => new Set(text)), (part: Set<string>) => Object.keys(part).join(''), 'ab'],
+      [converting(text => new Map(Object.entries(text))), () => '', 'ab']
+    ]
+    for (const [schema, encodePart, part] of cases) {
+      const encode = (result: { part: never }): object => ({ part: encodePart(result.part) })
+      expect(await storedBy({ schema, encode }, { part }), part).to.equal('failed')
+    }
+
+    const dates = {
+      schema: converting(text => new Date(text)),
+      encode: ({ part }: { part: Date }) => ({ part: day(part) })
+    }
+    expect(await storedBy(dates, { part: '2030-01-31T00:00:00Z' })).to.equal('{"part":"2030-01-31"}')
+  })
+
   it('has one handle for each way of storing, and refuses options that contradict each other', async () => {
     await client.createStream('handles')
     const ways = [{ schema }, { schema, store: 'input' as const }, type]

@@ -149,10 +149,53 @@ function checkReadsBack (type: ValueType, result: unknown, stored: string): void
         : "it changes or refuses the result of encode, so the value wouldn't be read as it was written"
     )
   }
-  const field = type.encode == null ? undefined : fieldOnlyIn(result, [read.value])
-  if (field != null) {
-    throw unusableSchema(`encode drops the field ${field}`)
+  if (type.encode == null) {
+    return
   }
+  const dropped = fieldOnlyIn(result, [read.value])
+  if (dropped != null) {
+    throw unusableSchema(`encode drops the field ${dropped}`)
+  }
+  // A dropped field may have come back with its default.
+  const changed = changedPartOf(result, read.value)
+  if (changed != null) {
+    throw unusableSchema(`encode changes or drops ${changed}, so the value wouldn't be read as it was written`)
+  }
+}
+
+/** Describes a part of `value` that differs in `other`; returns undefined if there is none. */
+function changedPartOf (value: unknown, other: unknown): string | undefined {
+  const pending = [{ path: [] as string[], part: value, read: other }]
+  // A schema's result may refer to itself.
+  const visited = new Set<unknown>()
+  for (const { path, part, read } of pending) {
+    if (!isAlike(part, read)) {
+      return path.length === 0 ? 'the value' : `the field ${path.join('.')}`
+    }
+    if (isContainer(part) && !visited.has(part)) {
+      visited.add(part)
+      for (const [name, field] of Object.entries(part).filter(([, field]) => field !== undefined)) {
+        pending.push({ path: [...path, name], part: field, read: hasField(read, name) ? read[name] : undefined })
+      }
+    }
+  }
+
+  return undefined
+}
+
+/**
+ * Compares two parts without their fields. Of maps and sets, it only compares the sizes, because JSON may change their
+ * order. Other instances of classes count as alike, because their fields may be private, or be caches.
+ */
+function isAlike (part: unknown, other: unknown): boolean {
+  if (isValidDate(part)) {
+    return isValidDate(other) && Number(part) === Number(other)
+  }
+  if (part instanceof Map || part instanceof Set) {
+    return part.size === (Object(other) as { size?: unknown }).size
+  }
+
+  return Object(part) === part || part === other || Object.is(part, other)
 }
 
 /**

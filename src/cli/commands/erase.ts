@@ -2,8 +2,9 @@
 import { readFile } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { resolveLocation } from '../../features/archive/store/open-store.js'
-import { trimmedRecords } from '../../features/backup/sources/trimmed-records.js'
+import { recordsInBackup } from '../../features/backup/sources/records-in-backup.js'
 import { CatenaryError, NotAllowedError } from '../../base/errors.js'
+import { joined } from '../../chain/heights.js'
 import { fromText } from '../../chain/index.js'
 import { dueOf } from '../../client/admin/erasures.js'
 import {
@@ -53,6 +54,15 @@ interface ErasePlan extends EraseArguments {
   readonly selector: Selector | undefined
   /** set if all records of one key are erased, so that the key itself is deleted */
   readonly key: Uint8Array | undefined
+}
+
+/** The blocks to erase in one partition of the named stream. */
+interface SelectedBlocks extends FoundBlocks {
+  /**
+   * The number of selected records that a recovery has cut off, and that the backup still has. It is `unknown` if the
+   * partition has had a recovery, and no backup was searched.
+   */
+  readonly cutOff?: number | 'unknown'
 }
 
 type NamedErasure = Erasure & { readonly name: string }
@@ -145,7 +155,7 @@ export const eraseCommand = defineCommand<EraseArguments>(
 
 async function eraseBlocks (
   client: Client,
-  found: readonly FoundBlocks[],
+  found: readonly SelectedBlocks[],
   given: ErasePlan,
   terminal: Terminal,
   output: Output
@@ -156,7 +166,7 @@ async function eraseBlocks (
     ? await findCopies(client, found, signal, selector)
     : {}
   const groups = derived ? await groupResultsOf(client, affected, signal) : { unsearched: [], notes: [] }
-  const left = [...unsearched, ...groups.unsearched]
+  const left = [...unsearched, ...groups.unsearched, ...found.flatMap(describeCutOff)]
   for (const note of groups.notes) {
     output.note(note)
   }
@@ -168,6 +178,11 @@ async function eraseBlocks (
       `${name} is trimmed below height ${below}. Backups may still have older records with this ${
         key == null ? 'header' : 'key'
       }: to erase them as well, add --backup DIRECTORY`
+    )
+  }
+  if (found.some(({ cutOff }) => cutOff === 'unknown')) {
+    output.note(
+      `${name} was restored or recovered. Backups may still have records that were cut off then: to check that, add --backup DIRECTORY`
     )
   }
   const wanted = [...found, ...copies].filter(({ blocks }) => blocks.length > 0)
@@ -221,6 +236,18 @@ async function eraseBlocks (
   if (left.length > 0) {
     throw new Error(`the erasure is incomplete. ${left.join('. ')}`)
   }
+}
+
+/** An erasure can't name the records that a recovery has cut off, because the stream has no blocks at their heights. */
+function describeCutOff ({ stream, cutOff = 0 }: SelectedBlocks): string[] {
+  if (cutOff === 0 || cutOff === 'unknown') {
+    return []
+  }
+  const records = formatCount(cutOff, 'such record')
+
+  return [
+    `The backup has ${records} of ${stream.name} that a restore or a recovery has cut off, and no erasure reaches those. To delete them with all earlier runs: catenary backup DIRECTORY --keep 1`
+  ]
 }
 
 /** Returns sentences about the places that may still have records, after a search of the stream has found none. */
@@ -318,7 +345,7 @@ async function blocksIn (
   client: Client,
   { stream: name, blocks = [], list, selector, key, backup, derived }: ErasePlan,
   { cwd, interrupt: signal }: Terminal
-): Promise<FoundBlocks[]> {
+): Promise<SelectedBlocks[]> {
   if (selector == null) {
     const texts = list == null ? blocks : (await readFile(resolve(cwd, list), 'utf8')).split('\n')
     const named = await byPartition(
@@ -329,7 +356,7 @@ async function blocksIn (
     return await Promise.all([...named].map(async ([stream, texts]) => await blocksNamed(stream, texts, signal)))
   }
 
-  const found: FoundBlocks[] = []
+  const found: SelectedBlocks[] = []
   for (const stream of (await client.openStream(name, { signal })).partitions) {
     if (stream.settings.content !== 'records') {
       const flag = key == null ? '--header' : '--record-key'
@@ -341,18 +368,23 @@ async function blocksIn (
     // asked afterwards, so that blocks which are trimmed meanwhile aren't missed
     const descriptor = await stream.parts.first.provenDescriptor(signal)
     const below = Math.min(descriptor.firstKept?.height ?? 0, kept[0]?.height ?? Infinity)
-    const trimmed = below === 0 || backup == null ? [] : await trimmedRecords(resolveLocation(cwd, backup), {
+    const recoveries = descriptor.lastRecovery == null ? [] : await stream.parts.first.recoveries({ signal })
+    const gaps = recoveries.map(({ cut, resumeAt }) => ({ from: cut, to: resumeAt }))
+    const ranges = joined([{ from: 0, to: below }, ...gaps].filter(({ from, to }) => from < to))
+    const inBackup = ranges.length === 0 || backup == null ? [] : await recordsInBackup(resolveLocation(cwd, backup), {
       cluster: (await client.status({ signal })).find(({ status }) => status != null)!.status!.cluster,
       stream: stream.id,
       selector,
-      below
+      ranges
     }, signal)
+    const trimmed = inBackup.filter(({ height }) => height < below)
     // an erased record has no key any longer, so the copies of all erased ones are wanted
     const erased = derived ? rangesOfErasures(dueOf(await stream.erasures.summary({ signal }))) : []
     found.push({
       stream,
       blocks: [...trimmed, ...kept],
       erased,
+      cutOff: backup == null && gaps.some(({ to }) => to > below) ? 'unknown' : inBackup.length - trimmed.length,
       unsearchedBelow: below > 0 && backup == null ? below : undefined
     })
   }

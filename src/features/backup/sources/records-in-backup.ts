@@ -1,30 +1,32 @@
-/** Finds what only a backup still has, because the cluster has trimmed it since. */
+/** Finds what only a backup still has, because a trim or a recovery has removed it from the cluster. */
 import { matches, RecordTerms } from '../../../chain/records/selector.js'
-import { blocksWithin, tokenOf } from './backed-up-frames.js'
+import { isIn, without } from '../../../chain/heights.js'
+import { toHex } from '../../../chain/index.js'
+import { blocksWithin, segmentsOf, tokenOf } from './backed-up-frames.js'
 import { BackupFolder } from '../folder/backup-folder.js'
 import { InvalidArgumentError } from '../../../base/errors.js'
 import { allSurvivors, companionOf } from './backed-up-survivors.js'
 import type { Selector } from '../../../chain/records/selector.js'
-import type { Height, StreamId } from '../../../chain/index.js'
+import type { Height, HeightRange, StreamId } from '../../../chain/index.js'
 import type { BackedUpStream, Manifest } from '../folder/manifest.js'
 
-export interface TrimmedSearch {
+export interface BackupSearch {
   readonly cluster: StreamId
   readonly stream: StreamId
   readonly selector: Selector
-  /** the first height that the cluster still has */
-  readonly below: Height
+  /** the heights whose records the cluster no longer has, ascending */
+  readonly ranges: readonly HeightRange[]
 }
 
 /**
- * Returns the heights and tokens of a stream's records that match a selector and are below the height `below`,
+ * Returns the heights and tokens of a stream's records that match a selector and lie within the ranges,
  * ascending. It searches all runs of a backup.
  *
  * @throws {InvalidBackupError} {@link InvalidArgumentError} if the backup is of another cluster
  */
-export async function trimmedRecords (
+export async function recordsInBackup (
   directory: string,
-  { cluster, stream, selector, below }: TrimmedSearch,
+  { cluster, stream, selector, ranges }: BackupSearch,
   signal: AbortSignal
 ): Promise<Array<{ readonly height: Height, readonly token: string }>> {
   const folder = await BackupFolder.open(directory)
@@ -33,23 +35,26 @@ export async function trimmedRecords (
   }
   const found = new Map<Height, string>()
   const isSelected = (data: Uint8Array): boolean => matches(selector, new RecordTerms(data))
-  let searched = 0
-  for (const { manifest, backedUp } of await runsWithBlocksBelow(folder, stream, below)) {
+  // A segment is identified by its last hash. Its heights wouldn't do: a later run may have blocks at heights that an
+  // earlier run lacks, after a hole was filled or after an older run was restored.
+  const searched = new Set<string>()
+  for (const { manifest, backedUp } of await runsWithBlocksBelow(folder, stream, ranges.at(-1)?.to ?? 0)) {
     for await (const survivors of allSurvivors(folder, manifest, stream)) {
       signal.throwIfAborted()
-      survivors.filter(({ height, data }) => height < below && isSelected(data)).forEach(({ height, token }) =>
+      survivors.filter(({ height, data }) => isIn(ranges, height) && isSelected(data)).forEach(({ height, token }) =>
         found.set(height, token)
       )
     }
-    const from = Math.max(searched, backedUp.from)
-    const to = Math.min(below, backedUp.end)
-    for await (const { segment, cursor } of blocksWithin(folder, backedUp, from < to ? [{ from, to }] : [])) {
+    const segments = (await segmentsOf(folder, backedUp)).filter(({ isLost }) => !isLost)
+    const known = segments.filter(({ endHash }) => searched.has(toHex(endHash)))
+      .map(({ descriptor, end }) => ({ from: descriptor.baseHeight, to: end }))
+    for await (const { segment, cursor } of blocksWithin(folder, backedUp, without(ranges, known))) {
       signal.throwIfAborted()
       if (!cursor.isErased && isSelected(cursor.data)) {
         found.set(cursor.height, tokenOf(segment, cursor))
       }
     }
-    searched = Math.max(searched, to)
+    segments.forEach(({ endHash }) => searched.add(toHex(endHash)))
   }
 
   return [...found].map(([height, token]) => ({ height, token })).sort((a, b) => a.height - b.height)

@@ -1,0 +1,88 @@
+/** What `stream erase --backup` finds in the runs of a backup after a restore. */
+import { expect } from 'chai'
+import { backup, restore } from '../../src/features/backup/index.js'
+import { collect } from '../client/support.js'
+import { mountStore } from '../cluster/memory-directory.js'
+import { runCommand } from '../cluster/run-command.js'
+import { VirtualCluster } from '../cluster/virtual-cluster.js'
+import type { Client, Stream } from '../../src/api/surface.js'
+import type { MemoryStore } from '../features/archive/memory-store.js'
+
+const BACKUP = '/virtual/erasing'
+const ERASE = ['stream', 'erase', 'shop', '--header', 'customer=ada', '--now']
+
+describe('an erasure by header after a restore', () => {
+  let cluster: VirtualCluster
+  let client: Client
+  let shop: Stream
+  let store: MemoryStore
+  let unmount: () => void
+
+  async function write (customer: string, value: string): Promise<void> {
+    await shop.append({ key: value, headers: { customer }, value })
+  }
+
+  async function restoreRun (run: number): Promise<void> {
+    cluster = await cluster.replace(store)
+    client = await cluster.operator()
+    await restore(client, BACKUP, { run })
+    shop = await client.openStream('shop')
+  }
+
+  async function textsInRun (run: number): Promise<string[]> {
+    await restore(client, BACKUP, { run, streams: ['shop'], prefix: 'old/' })
+
+    return (await collect((await client.openStream('old/shop')).stream())).map(block => block.text())
+  }
+
+  beforeEach(async () => {
+    cluster = await VirtualCluster.start(1, { closed: true })
+    client = await cluster.operator()
+    store = cluster.world.bucket.newMemory()
+    unmount = mountStore(BACKUP, store)
+    shop = await client.createStream('shop', { indexedHeaders: ['customer'] })
+    await write('ada', 'first')
+    await write('bob', 'other')
+    await backup(client, BACKUP)
+  })
+  afterEach(async () => {
+    unmount()
+    await cluster.stop()
+  })
+
+  it('finds trimmed records that a run has, although an earlier run begins after them', async () => {
+    await shop.trim({ before: 'end' })
+    await write('bob', 'later')
+    await backup(client, BACKUP)
+    await restoreRun(1)
+    store.objects.delete('runs/000001.json')
+    await write('ada', 'second')
+    await shop.trim({ before: 'end' })
+    await write('ada', 'third')
+    const { code, stderr } = await runCommand(cluster, [...ERASE, '--backup', BACKUP])
+
+    expect(code, stderr).to.equal(0)
+    expect(await textsInRun(3)).to.deep.equal(['other'])
+  })
+
+  it('fails while runs have records that the restore has cut off, and erases the others', async () => {
+    await write('ada', 'lost')
+    await write('bob', 'lost too')
+    await backup(client, BACKUP)
+    await restoreRun(1)
+    const { code, stderr } = await runCommand(cluster, [...ERASE, '--backup', BACKUP])
+
+    expect(code).to.equal(1)
+    expect(stderr).to.include('The backup has 1 such record of shop that a restore or a recovery has cut off')
+    expect(await textsInRun(2)).to.deep.equal(['other', 'lost', 'lost too'])
+
+    await write('ada', 'second')
+    expect((await runCommand(cluster, ERASE)).stderr).to.include('Backups may still have records that were cut off')
+
+    await write('ada', 'third')
+    await backup(client, BACKUP, { keep: 1 })
+    expect((await runCommand(cluster, [...ERASE, '--backup', BACKUP])).code).to.equal(0)
+    expect([...store.objects.keys()].filter(key => key.includes(shop.id) && key.includes('0000000000-open')))
+      .to.deep.equal([])
+  })
+})

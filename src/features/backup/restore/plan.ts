@@ -197,8 +197,8 @@ async function planStage (
 }
 
 /**
- * Returns why a stream doesn't get all blocks of its run; undefined if it does. A recovery can't be undone, so a restore
- * of a later run doesn't bring back what an earlier restore has cut off.
+ * Returns why a stream doesn't get all blocks of its run; undefined if it does. A recovery can't be undone, so a
+ * restore of a later run doesn't bring back what an earlier restore has cut off.
  */
 function whyCutEarlier ({ plan, found }: Step): string | undefined {
   if (plan.needs === 'signing' || found == null) {

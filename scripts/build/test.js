@@ -23,12 +23,14 @@ const SUITES = {
   '--long': [
     'simulation/node/mistakes.test.ts',
     'powercut/unsynced.test.ts',
+    'end-to-end/all-copies.test.ts',
     'end-to-end/disaster.test.ts',
     'end-to-end/learning-pages.test.ts',
     'end-to-end/other-languages.test.ts',
     'end-to-end/outside-tools.test.ts',
     'end-to-end/partitioned-stream.test.ts',
     'faults/compaction.test.ts',
+    'faults/feature-matrix.test.ts',
     'faults/large-cluster.test.ts',
     'faults/many-erasures.test.ts',
     'faults/partition-growth.test.ts',
@@ -36,7 +38,8 @@ const SUITES = {
     'faults/restoring-archives.test.ts',
     'faults/restoring-clusters.test.ts',
     'faults/restoring-streams.test.ts',
-    'memory/large-records.test.ts'
+    'memory/large-records.test.ts',
+    'releases/releases.test.ts'
   ],
   '--checkout': ['checkout']
 }

@@ -4,6 +4,7 @@
  */
 import { setTimeout as delay } from 'node:timers/promises'
 import { CatenaryError, SelectorConflictError } from '../../../src/base/errors.js'
+import { collect } from '../../../test/cluster/keyed-records.js'
 import { CheckedLoad } from './checked-load.js'
 import { RecordChecker } from './record-checker.js'
 import type { Client } from '../../../src/api/surface.js'
@@ -31,10 +32,8 @@ export async function startCommandLoad (client: Client): Promise<Workload> {
     const account = currentAccount
     const where = { headers: { account: `${account}` } }
     const history = stream.stream({ where, signal })
-    let version = 0
-    for await (const _ of history) {
-      version++
-    }
+    const events = await collect(history)
+    const version = events.length
     if (version >= VERSIONS_PER_ACCOUNT) {
       currentAccount = Math.max(currentAccount, account + 1)
       return

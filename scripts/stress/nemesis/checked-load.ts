@@ -1,11 +1,14 @@
 import { setMaxListeners } from 'node:events'
 import { setTimeout as delay } from 'node:timers/promises'
+import { CatenaryError } from '../../../src/base/errors.js'
+import type { Stream, StreamBlock } from '../../../src/api/surface.js'
 import type { RecordChecker } from './record-checker.js'
 import type { Workload } from './runners.js'
 
 /** time limit for the writers' last records, and for reading them, in ms */
 const DONE_MS = 60_000
 const LOOK_EVERY_MS = 250
+const READ_EVERY_MS = 500
 
 /** Writers and readers in this process, whose records are checked while the faults go on. */
 export class CheckedLoad implements Workload {
@@ -42,6 +45,27 @@ export class CheckedLoad implements Workload {
   fail (reason: string): void {
     if (!this.stopped.aborted) {
       this.#failures.add(reason)
+    }
+  }
+
+  /** Reports an error as an anomaly, unless a fault can cause it. */
+  failUnlessRetryable (what: string, err: unknown): void {
+    if (!(err instanceof CatenaryError && err.retryable)) {
+      this.fail(`${what}: ${(err as Error).message}`)
+    }
+  }
+
+  /** Polls a stream from its start until the load stops, and passes each block on. */
+  async poll (stream: Stream, onBlock: (block: StreamBlock) => void): Promise<void> {
+    const signal = this.stopped
+    for (let after: string | undefined; !signal.aborted; await delay(READ_EVERY_MS)) {
+      const blocks = await stream.poll({ after, signal }).catch((err: unknown) => {
+        this.failUnlessRetryable(stream.name, err)
+      })
+      for (const block of blocks ?? []) {
+        onBlock(block)
+        after = block.token
+      }
     }
   }
 

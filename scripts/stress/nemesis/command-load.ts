@@ -3,7 +3,7 @@
  * header, and appends the next version with `ifNone`. No version may be written twice, or be left out.
  */
 import { setTimeout as delay } from 'node:timers/promises'
-import { CatenaryError, SelectorConflictError } from '../../../src/base/errors.js'
+import { SelectorConflictError } from '../../../src/base/errors.js'
 import { collect } from '../../../test/cluster/keyed-records.js'
 import { CheckedLoad } from './checked-load.js'
 import { RecordChecker } from './record-checker.js'
@@ -14,7 +14,6 @@ const STREAM = 'accounts'
 const WRITERS = 3
 const VERSIONS_PER_ACCOUNT = 20
 const PAUSE_MS = 100
-const READ_EVERY_MS = 500
 
 export async function startCommandLoad (client: Client): Promise<Workload> {
   const stream = await client.createStream(STREAM, { indexedHeaders: ['account'], segmentBytes: 64 * 1024 })
@@ -22,11 +21,6 @@ export async function startCommandLoad (client: Client): Promise<Workload> {
   const load = new CheckedLoad([checker])
   const { ending, stopped: signal } = load
   let currentAccount = 0
-  const ignoreRetryable = (err: unknown): void => {
-    if (!(err instanceof CatenaryError && err.retryable)) {
-      load.fail(`${STREAM}: ${(err as Error).message}`)
-    }
-  }
 
   const command = async (value: string, writer: string): Promise<void> => {
     const account = currentAccount
@@ -56,31 +50,24 @@ export async function startCommandLoad (client: Client): Promise<Workload> {
       // A call that has failed may still take effect after later ones.
       await command(`${name}/${number}`, `${name} ${failures}`).catch((err: unknown) => {
         failures++
-        ignoreRetryable(err)
+        load.failUnlessRetryable(STREAM, err)
       })
-    }
-  }
-
-  const read = async (): Promise<void> => {
-    const nextVersions = new Map<unknown, number>()
-    for (let after: string | undefined; !signal.aborted; await delay(READ_EVERY_MS)) {
-      for (const block of await stream.poll({ after, signal }).catch(ignoreRetryable) ?? []) {
-        const { account, version } = block.headers()
-        const expected = nextVersions.get(account) ?? 0
-        if (Number(version) !== expected) {
-          load.fail(`${STREAM}: height ${block.height} has version ${version} of account ${account}, not ${expected}`)
-        }
-        nextVersions.set(account, Number(version) + 1)
-        checker.read(block.height, block.text())
-        after = block.token
-      }
     }
   }
 
   for (let index = 1; index <= WRITERS; index++) {
     load.addWriter(write(`writer-${index}`))
   }
-  load.add(read())
+  const nextVersions = new Map<unknown, number>()
+  load.add(load.poll(stream, block => {
+    const { account, version } = block.headers()
+    const expected = nextVersions.get(account) ?? 0
+    if (Number(version) !== expected) {
+      load.fail(`${STREAM}: height ${block.height} has version ${version} of account ${account}, not ${expected}`)
+    }
+    nextVersions.set(account, Number(version) + 1)
+    checker.read(block.height, block.text())
+  }))
 
   return load
 }

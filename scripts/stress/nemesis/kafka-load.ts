@@ -3,7 +3,6 @@
  * start all the time, and a consumer gives each record to the checker.
  */
 import { setTimeout as delay } from 'node:timers/promises'
-import { CatenaryError } from '../../../src/base/errors.js'
 import { KAFKA } from '../../../src/features/kafka/wire/errors.js'
 import { recordsOf } from '../../../test/features/kafka/raw-client.js'
 import { CheckedLoad } from './checked-load.js'
@@ -80,9 +79,7 @@ export async function startKafkaLoad (client: Client, { kafkaServers, seed }: Wo
         const before = Math.max(0, positions.get(topic)! - 1)
         const cleaning = compact ? stream.compact({ signal }) : stream.trim({ before, signal })
         await cleaning.catch((err: unknown) => {
-          if (!(err instanceof CatenaryError && err.retryable)) {
-            load.fail(`${topic.name} could not be ${topic.name}: ${(err as Error).message}`)
-          }
+          load.failUnlessRetryable(`${topic.name} could not be ${topic.name}`, err)
         })
       }
     }

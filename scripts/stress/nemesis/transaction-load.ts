@@ -3,7 +3,6 @@
  * whose answer is lost, and each record must still be written exactly once.
  */
 import { setTimeout as delay } from 'node:timers/promises'
-import { CatenaryError } from '../../../src/base/errors.js'
 import { CheckedLoad } from './checked-load.js'
 import { RecordChecker } from './record-checker.js'
 import type { Client } from '../../../src/api/surface.js'
@@ -12,18 +11,12 @@ import type { Workload } from './runners.js'
 const STREAM = 'payments'
 const WRITERS = 4
 const PAUSE_MS = 20
-const READ_EVERY_MS = 500
 
 export async function startTransactionLoad (client: Client): Promise<Workload> {
   const stream = await client.createStream(STREAM, { segmentBytes: 256 * 1024 })
   const checker = new RecordChecker(STREAM)
   const load = new CheckedLoad([checker])
   const { ending, stopped: signal } = load
-  const ignoreRetryable = (err: unknown): void => {
-    if (!(err instanceof CatenaryError && err.retryable)) {
-      load.fail(`${STREAM}: ${(err as Error).message}`)
-    }
-  }
 
   const write = async (name: string): Promise<void> => {
     for (let number = 0, failures = 0; !ending.aborted; number++, await delay(PAUSE_MS)) {
@@ -36,24 +29,17 @@ export async function startTransactionLoad (client: Client): Promise<Workload> {
         checker.acknowledged(value)
       }, (err: unknown) => {
         failures++
-        ignoreRetryable(err)
+        load.failUnlessRetryable(STREAM, err)
       })
-    }
-  }
-
-  const read = async (): Promise<void> => {
-    for (let after: string | undefined; !signal.aborted; await delay(READ_EVERY_MS)) {
-      for (const block of await stream.poll({ after, signal }).catch(ignoreRetryable) ?? []) {
-        checker.read(block.height, block.text())
-        after = block.token
-      }
     }
   }
 
   for (let index = 1; index <= WRITERS; index++) {
     load.addWriter(write(`writer-${index}`))
   }
-  load.add(read())
+  load.add(load.poll(stream, block => {
+    checker.read(block.height, block.text())
+  }))
 
   return load
 }

@@ -13,7 +13,7 @@ export const HTTP_WRITERS: readonly RequestHeaders[] = [
   { ...TEXT, 'producer-id': 'notes', 'producer-epoch': 1, 'producer-seq': 0 }
 ]
 
-/** Returns an HTTP client of the user who is an operator. */
+/** Returns an HTTP client that logs in as the user `admin`. */
 export function adminAt (port: number): HttpClient {
   return new HttpClient(async () => connect(port, '127.0.0.1'), async () => basic('admin', PASSWORD))
 }

@@ -163,7 +163,7 @@ function checkReadsBack (type: ValueType, result: unknown, stored: string): void
   }
 }
 
-/** Describes a part of `value` that differs in `other`; returns undefined if there is none. */
+/** Describes a part of `value` that differs in `other`. Returns undefined if no part differs. */
 function changedPartOf (value: unknown, other: unknown): string | undefined {
   const pending = [{ path: [] as string[], part: value, read: other }]
   // A schema's result may refer to itself.

@@ -529,10 +529,10 @@ describe('an event store', () => {
 describe('a running read with where', () => {
   let cluster: VirtualCluster
 
-  before(async () => {
+  beforeEach(async () => {
     cluster = await VirtualCluster.start(4)
   })
-  after(async () => {
+  afterEach(async () => {
     await cluster.stop()
   })
 
@@ -561,5 +561,24 @@ describe('a running read with where', () => {
     expect(await failureOf(textsOf(beforeFollowing))).to.include(lost)
     expect(await followed).to.include(lost)
     expect(await unaffected).to.deep.equal(['new'])
+  })
+
+  it("doesn't hide its lost records if a trim has removed the recovery's gap", async () => {
+    const client = await cluster.operator()
+    const cart = await client.createStream('cart', { indexedHeaders: ['customer'], replication: 1 })
+    await cart.append(event('lost'))
+    const reads = [{}, { where: ADA }, { key: 'lost' }].map(read => cart.stream({ ...read, follow: true, limit: 2 }))
+    await Promise.all(reads.map(async read => await read.next()))
+
+    const { peerId } = (await cart.info()).segments[0]!.shards[0]!
+    cluster.killNode(cluster.indexOf(peerId))
+    await client.cluster.remove(peerId, { force: true, acceptLoss: true })
+    await client.recoverStream('cart', { acceptLoss: true })
+    const reopened = await (await cluster.operator()).openStream('cart')
+    await reopened.trim({ before: 'end' })
+    await reopened.append(event('lost', 'ada', 'new'))
+
+    const outcomes = await Promise.all(reads.map(async read => await textsOf(read).catch((err: Error) => err.name)))
+    expect(outcomes).to.deep.equal(['TrimmedError', 'LostBlocksError', 'LostBlocksError'])
   })
 })

@@ -85,6 +85,14 @@ export function recoveryThatLost (recoveries: readonly Recovery[], height: Heigh
   return recoveries.find(({ cut, resumeAt }) => cut <= height && height < resumeAt)
 }
 
+/**
+ * Returns the recovery that may have lost what a reader has seen before a position, which is the reader's next height.
+ * The cut and the end of the gap are positions of the valid chain, so only those between them have such a recovery.
+ */
+export function recoveryAround (recoveries: readonly Recovery[], position: Height): Recovery | undefined {
+  return recoveries.find(({ cut, resumeAt }) => cut < position && position < resumeAt)
+}
+
 /** Returns the number of heights in `[from, to)` that aren't in a gap. */
 export function countWithoutGaps (recoveries: readonly Recovery[], from: Height, to: Height): number {
   return recoveries.reduce(

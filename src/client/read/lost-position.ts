@@ -1,6 +1,6 @@
 /** Finds out whether a read fails because a recovery has cut off its position. */
 import { BlockNotFoundError, BrokenChainError, LostBlocksError, UnknownSegmentError } from '../../base/errors.js'
-import { hashToId, recoveryThatLost } from '../../chain/index.js'
+import { hashToId, recoveryAround, recoveryThatLost } from '../../chain/index.js'
 import type { Recovery, SegmentId } from '../../chain/index.js'
 import type { ReadFrom } from '../../protocols/read/service.js'
 import type { ChainVerifier } from './chain-verifier.js'
@@ -60,7 +60,7 @@ export async function recoveryToSkip (
   // The read may have passed a recovery's cut. It has then seen only control blocks after the cut, because a lost data
   // block would have caused the error above. If the recovery itself has written those blocks, the read is on the valid
   // chain and needn't skip. Otherwise the recovery has cut them off, and the read skips to the end of the gap.
-  const recovery = recoveries.find(({ cut, resumeAt }) => cut < end && end < resumeAt)
+  const recovery = recoveryAround(recoveries, end)
   const mayBeOwn = verifier.segment === recovery?.segment && end <= (recovery?.end ?? 0) && !has(BrokenChainError)
 
   return mayBeOwn ? undefined : recovery

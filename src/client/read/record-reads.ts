@@ -5,7 +5,7 @@
  */
 import { BlockNotFoundError, BusyError, CompactedError, MissedDeletesError, TrimmedError } from '../../base/errors.js'
 import { lruCache } from '../../base/lru-cache.js'
-import { bytesEqual, firstKeptBy, namedBySeal, parseToken } from '../../chain/index.js'
+import { bytesEqual, firstKeptBy, namedBySeal, parseToken, recoveryAround } from '../../chain/index.js'
 import { GenerationReader } from './generation-reader.js'
 import { timestampOf } from './place.js'
 import { ANY_HORIZON, StreamReads } from './stream-reads.js'
@@ -303,9 +303,8 @@ export class RecordReads extends StreamReads {
   async #maySkip (from: Height, to: Height, signal: AbortSignal): Promise<boolean> {
     const { proven, router } = this.#context
     const recoveries = await router.repeat(signal, async signal => await proven.recoveries(this.#context, signal))
-    const isInGap = recoveries.some(({ cut, resumeAt }) => cut < from && from < resumeAt)
 
-    return !isInGap && await this.hadOnlyControlBlocks(from, to, signal)
+    return recoveryAround(recoveries, from) == null && await this.hadOnlyControlBlocks(from, to, signal)
   }
 
   #generationOf (newest: DescribedSegment): GenerationReader | undefined {

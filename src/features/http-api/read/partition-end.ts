@@ -1,5 +1,6 @@
 /** Finds out where a partition ends, and whether an offset belongs to its present history. */
 import { LostBlocksError } from '../../../base/errors.js'
+import { recoveryAround } from '../../../chain/index.js'
 import { WITHOUT_GAP_BLOCKS } from '../../../client/partition.js'
 import { formatOffset } from '../format/offset.js'
 import { HttpError } from '../problem.js'
@@ -66,14 +67,14 @@ export async function checkOffset (
   if (height > end.blocksEnd) {
     throw new HttpError(410, 'The offset is beyond the end of the stream. Begin again with the offset -1')
   }
-  const lost = await recoveryAround(partition, height, end, signal)
+  const lost = await recoveryBeforeOffset(partition, height, end, signal)
   if (lost != null) {
     throw new LostBlocksError(lost.stream, lost.id, lost.cut, lost.resumeAt)
   }
 }
 
 /** Returns the recovery that has lost the record before an offset's height, if there is one. */
-export async function recoveryAround (
+export async function recoveryBeforeOffset (
   partition: Partition,
   height: Height,
   { blocksEnd }: PartitionEnd,
@@ -82,7 +83,6 @@ export async function recoveryAround (
   if (blocksEnd - height < WITHOUT_GAP_BLOCKS) {
     return undefined
   }
-  const recoveries = await partition.recoveries({ signal })
 
-  return recoveries.find(({ cut, resumeAt }) => cut < height && height < resumeAt)
+  return recoveryAround(await partition.recoveries({ signal }), height)
 }

@@ -18,7 +18,7 @@ import { headerOf } from '../call.js'
 import { mediaTypeOf } from '../format/body-format.js'
 import { formatOffset, parseOffset } from '../format/offset.js'
 import { HttpError, statusOf } from '../problem.js'
-import { endOf, positionHeaders, recoveryAround } from '../read/partition-end.js'
+import { endOf, positionHeaders, recoveryBeforeOffset } from '../read/partition-end.js'
 import { WAIT_MS } from '../runtime.js'
 import { hasBody, withBody } from '../server/request-body.js'
 import { useQuota } from '../server/waits.js'
@@ -257,7 +257,7 @@ export class HttpWrites {
     if (height < end.height || height > end.blocksEnd) {
       return NO_TOKEN
     }
-    const isLost = await recoveryAround(partition, height, end) != null
+    const isLost = await recoveryBeforeOffset(partition, height, end) != null
 
     return isLost ? NO_TOKEN : end.token ?? 'empty'
   }

@@ -1,7 +1,7 @@
 /** Checks the conditions `ifNone` of one frame: no record from a height on may match a selector. */
 import { withTimeout } from '../../../../base/deadline.js'
 import { InvalidArgumentError, SelectorConflictError, TrimmedError } from '../../../../base/errors.js'
-import { firstKeptBy, partitionCountOf, wholeNameOf } from '../../../../chain/index.js'
+import { firstKeptBy, partitionCountOf, recoveryAround, wholeNameOf } from '../../../../chain/index.js'
 import { whyNotIndexed } from '../../../../protocols/find/service.js'
 import { checkTermCount } from './request-selectors.js'
 import type { SegmentOwner } from '../../../../actors/shard/segment-owner.js'
@@ -85,7 +85,7 @@ export class SelectorChecks {
 
   /** A read that has ended between a recovery's cut and the end of its gap may have seen records that are lost. */
   #knownConflict ({ from, match }: SearchedCondition): SelectorConflictError | undefined {
-    if (this.#recovered.recoveries.some(({ cut, resumeAt }) => cut < from && from < resumeAt)) {
+    if (recoveryAround(this.#recovered.recoveries, from) != null) {
       return new SelectorConflictError(from, undefined)
     }
 

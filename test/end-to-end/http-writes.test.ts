@@ -196,6 +196,26 @@ describe('writes over HTTP', () => {
     expect((await collect(stream.stream())).map(({ author }) => author)).to.deep.equal([operator.peerId])
   })
 
+  it("can't set a key back by replaying another author's signed record", async () => {
+    const [stream] = await create({ requireSignatures: true, compact: true })
+    const path = `records/${stream.name}`
+    await stream.append({ key: 'ada', value: '"owner"' }, { id: 'first' })
+    await stream.append({ key: 'ada', value: '"admin"' })
+    await stream.append({ key: 'ada', value: '"guest"' })
+    const [withId, withoutId] = envelopesIn(await http.get(path)).map(envelope => JSON.stringify(envelope))
+    const answers = [
+      await http.post(path, withId),
+      await http.post(path, withoutId),
+      await http.post(path, withoutId, producer(0, 0))
+    ]
+
+    expect(answers.map(({ status, headers }) => [status, headers['catenary-repeated']]))
+      .to.deep.equal([[204, 'true'], [400, undefined], [400, undefined]])
+    expect(await textsOf(stream)).to.deep.equal(['"owner"', '"admin"', '"guest"'])
+    const author = HttpClient.of(cluster, 0, signerOf(cluster.operatorKey))
+    expect((await author.post(path, withoutId)).status).to.equal(204)
+  })
+
   describe('with PUT', () => {
     it('create a stream with its first records once, at whichever nodes', async () => {
       const answers = await Promise.all(nodes.map(async node => await node.put('stream/fresh', '[1,2]')))

@@ -59,13 +59,13 @@ export function checkSigningTimes (frames: readonly Frame[], partition: StreamId
 }
 
 /**
- * Checks that a Kafka producer can't set a key back by replaying another author's record. Once a compaction has
+ * Checks that a gateway's client can't set a key back by replaying another author's record. Once a compaction has
  * removed the original, readers can't recognize the copy. So the master must recognize it, by its signed id. That
  * applies to every stream with a key index, because its compaction can be turned on at any time.
  *
  * @throws {MalformedRecordError} if the stream has a key index, and would accept one of the records a second time
  */
-export function checkReplayProtection (frames: readonly Frame[], settings: Settings): void {
+export function checkReplayProtection (records: readonly Uint8Array[], settings: Settings): void {
   if (settings.keyIndex !== true) {
     return
   }
@@ -75,7 +75,6 @@ export function checkReplayProtection (frames: readonly Frame[], settings: Setti
     const remedy = `Use Catenary's own client, or a stream whose id window has at least ${minutes} minutes`
     throw new MalformedRecordError(`${reason}. ${remedy}`, 0)
   }
-  const records = frames.flatMap(frame => [...frame.data()])
   if (records.some(data => idOfRecord(data) == null)) {
     throw new MalformedRecordError(`${reason}. Give each record a unique header ${ID_HEADER} before you sign it`, 0)
   }

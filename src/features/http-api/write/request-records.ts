@@ -8,10 +8,11 @@ import { encodeRecord, FRAME_BLOCKS_MAX, FRAME_HEADER_BYTES, frameBytesMax, ID_H
 import { JSON_TYPE } from '../../../chain/records/media-type.js'
 import { partitionOfKey } from '../../../chain/records/partitioner.js'
 import { checkRecordKey, recordRulesOf } from '../../../chain/records/record-frame.js'
-import { SIGNATURE_HEADER } from '../../../chain/records/record-signature.js'
+import { SIGNATURE_HEADER, signatureOfRecord } from '../../../chain/records/record-signature.js'
 import { blockBytesMaxOf } from '../../../client/write/frame-size.js'
 import { hasValidId } from '../../../client/write/record-ids.js'
 import { bytesInFrame } from '../../../client/write/shared-frame.js'
+import { checkReplayProtection } from '../../../node/services/signature-checks.js'
 import { headerParameters, parameterOf } from '../call.js'
 import { mediaTypeOf } from '../format/body-format.js'
 import { decodeEnvelope } from '../format/envelope.js'
@@ -217,7 +218,7 @@ class Batcher {
   }
 
   #checkedRecord (record: StreamRecord): Uint8Array {
-    const { settings, headers: { id, producer }, partitions } = this.#request
+    const { call: { caller }, settings, headers: { id, producer }, partitions } = this.#request
     const block = encodeRecord(record)
     const rules = recordRulesOf(settings)
     checkRecordKey(block, partitions > 1 ? { isCompacted: rules.isCompacted } : rules)
@@ -237,6 +238,10 @@ class Batcher {
       throw new InvalidArgumentError(
         `an Idempotency-Key would break its signature. Sign it with the header ${ID_HEADER}`
       )
+    }
+    // The master accepts any author's record from a node, because it can't know the node's client.
+    if (settings.requireSignatures === true && signatureOfRecord(block)?.author !== caller.peer) {
+      checkReplayProtection([block], settings)
     }
 
     return block

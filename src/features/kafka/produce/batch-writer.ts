@@ -193,7 +193,7 @@ export class BatchWriter {
     })
     try {
       await checkSignatures(frames, stream, this.#runtime.clock)
-      checkReplayProtection(frames, descriptor.settings)
+      checkReplayProtection(frames.flatMap(frame => [...frame.data()]), descriptor.settings)
     } catch (err) {
       this.#options.budget.charge(request.session, frames.reduce((sum, { length }) => sum + length, 0))
       throw err

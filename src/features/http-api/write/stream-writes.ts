@@ -41,6 +41,8 @@ const NONCE_BYTES = 16
 /** what curl sends with `-d`, unless it is given a type */
 const FORM_TYPE = 'application/x-www-form-urlencoded'
 const CURL_ADVICE = "With curl, use --json, or -H 'Content-Type: …'"
+/** the parameters with which a read selects some of a stream's records */
+const SELECTING_PARAMETERS = ['key', 'header', 'offset', 'from', 'last', 'limit']
 /** a token that no record has, so that a condition with it always fails */
 const NO_TOKEN = Array<string>(2).fill(hashToId(new Uint8Array(HASH_BYTES))).join('.')
 
@@ -122,6 +124,7 @@ export class HttpWrites {
   async delete (call: Call): Promise<void> {
     const { caller, name, reply } = call
     refuseConditions(writeHeadersOf(call), 'DELETE')
+    refuseSelection(call)
     await this.#streams.catchUp(caller) // The name may just have been given to another stream.
     const { whole, isWhole } = await this.#streams.find(caller, name, 'remove')
     if (!isWhole) {
@@ -419,6 +422,16 @@ function refuseConditions ({ expected, producer }: WriteHeaders, what: string): 
   if (expected != null || producer != null) {
     const header = expected == null ? 'Producer-Id' : 'If-Match'
     throw new InvalidArgumentError(`${what} can't have the header ${header}, which only applies to a POST with records`)
+  }
+}
+
+/** @throws {InvalidArgumentError} if a DELETE seems to be meant for only some of a stream's records */
+function refuseSelection ({ name, query }: Call): void {
+  const parameter = SELECTING_PARAMETERS.find(one => query.has(one))
+  if (parameter != null) {
+    throw new InvalidArgumentError(
+      `DELETE removes all of ${name}, so it can't have the parameter ${parameter}. To delete a key, POST its tombstone to /v1/records/${name}`
+    )
   }
 }
 

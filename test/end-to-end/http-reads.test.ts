@@ -234,7 +234,8 @@ describe('reads over HTTP', () => {
 
     it('get 410 if a compaction has dropped a tombstone that they needed, but not if they began later', async () => {
       const [stream, path] = await create({ ...SMALL, compact: { maxLagMs: 120_000, tombstoneMs: 0 } })
-      await stream.append([{ key: 'a', value: '1' }, { key: 'b', value: '2' }, { key: 'c', value: '3' }])
+      const records = [{ key: 'a', value: '1' }, { key: 'b', value: '2' }, { key: 'c', value: '3' }]
+      const { tokens } = await stream.append(records)
       const early = await http.get(`${path}?limit=1`)
       await stream.append({ key: 'a', value: null })
       await eventually('the tombstone is dropped', async () => {
@@ -246,7 +247,13 @@ describe('reads over HTTP', () => {
       const first = await http.get(`${path}?limit=1`)
       const rest = await http.get(`${path}?offset=${first.offset}`)
 
-      expect(problemIn(await http.get(`${path}?offset=${early.offset}`))).to.equal('410 MissedDeletesError')
+      for (const query of [`offset=${early.offset}`, 'from=1', 'from=1&key=a', `from=${tokens[1]}`]) {
+        expect(problemIn(await http.get(`${path}?${query}`)), query).to.equal('410 MissedDeletesError')
+      }
+      expect([await textOf(`${path}?from=0`), await textOf(`${path}?from=2020-01-01`)]).to.deep.equal([
+        '[2,3]',
+        '[2,3]'
+      ])
       expect([first.text, rest.text, await textOf(`${path}?offset=${rest.offset}`)]).to.deep.equal(['[2]', '[3]', '[]'])
       expect((await http.post(`${path}?key=d`, '4', { 'if-match': rest.offset })).status).to.equal(204)
     })
@@ -616,6 +623,7 @@ describe('offsets after a recovery', () => {
       succeeded(await http.post('stream/orders', '["new","newer"]', { 'if-match': before.offset }))
 
       expect(problemIn(await http.get(`stream/orders?offset=${lost.offset}`))).to.equal('410 LostBlocksError')
+      expect(problemIn(await http.get('stream/orders?from=1'))).to.equal('410 LostBlocksError')
       expect((await http.get(`stream/orders?offset=${before.offset}`)).text).to.equal('["new","newer"]')
     } finally {
       await cluster.stop()

@@ -83,7 +83,7 @@ export class HttpReads {
     const offset = query.offset === START || query.offset === NOW ? undefined : parseOffset(query.offset, partition.id)
     await read.charge(0) // A client that is over its quota must not cause any work.
     const end = await this.#endFor(partition, query, offset, signal)
-    const { horizon } = offset ?? end
+    const horizon = offset?.horizon ?? (continuesFrom(query) ? 0 : end.horizon)
     const selector = query.selection?.selector
     const { client } = call.caller
     const reader = new PageReader({ partition, selector, horizon, client, memory, followers, clock, signal })
@@ -114,10 +114,11 @@ export class HttpReads {
   /** Returns the end up to which a read goes before it waits, and checks the read's offset. */
   async #endFor (
     partition: Partition,
-    { live, selection }: ReadQuery,
+    query: ReadQuery,
     offset: Offset | undefined,
     signal: AbortSignal
   ): Promise<KnownEnd> {
+    const { live, selection } = query
     // A long poll within what the follower has just read needs no request to other nodes.
     const follower = live === 'long-poll' && selection == null ? this.#parts.followers.find(partition.id) : undefined
     if (offset != null && follower?.continuesAt(offset.height) === true) {
@@ -127,19 +128,34 @@ export class HttpReads {
     if (offset != null) {
       await checkOffset(partition, offset, end, signal)
     }
+    const height = heightIn(query)
+    if (height != null && height <= end.blocksEnd) {
+      await checkOffset(partition, { height, horizon: 0 }, end, signal)
+    }
 
     return end
   }
 }
 
+/** Returns the height at which a read begins, if its parameter `from` counts and is a height. */
+function heightIn ({ offset, from = '' }: ReadQuery): Height | undefined {
+  return offset === START && /^\d+$/.test(from) ? Number(from) : undefined
+}
+
+/** Returns true if a read begins at a token or a height above 0. As in the library, it then counts as resumed. */
+function continuesFrom (query: ReadQuery): boolean {
+  return (query.offset === START && query.from?.length === TOKEN_LENGTH) || (heightIn(query) ?? 0) > 0
+}
+
 /** Returns where a read without an exact offset begins. */
 async function startOf (
-  { offset, from, last }: ReadQuery,
+  query: ReadQuery,
   partition: Partition,
   reader: PageReader,
   end: KnownEnd,
   signal: AbortSignal
 ): Promise<Start> {
+  const { offset, from, last } = query
   if (offset === NOW) {
     return end.height
   }
@@ -152,16 +168,17 @@ async function startOf (
   if (from.length === TOKEN_LENGTH) {
     await demandUntrimmed(partition, from, signal)
   }
-  if (!/^\d+$/.test(from)) {
+  const height = heightIn(query)
+  if (height == null) {
     return await partition.heightOf(from, { signal })
   }
-  if (Number(from) > end.height) {
+  if (height > end.height) {
     throw new InvalidArgumentError(
       `from is the height ${from}, but the stream ends at ${end.height}. Give a time as 2030-01-31T12:00Z`
     )
   }
 
-  return Number(from)
+  return height
 }
 
 /** @throws {TrimmedError} for a token that `heightOf` would silently replace with the oldest record that remains */

@@ -182,8 +182,7 @@ export class Access {
     }
     // The permissions of everyone need no credential, unless the holder has to share the issuer's DENYs.
     const isGranted = (): boolean =>
-      this.#grants.hasAnyGrant(issuer, true) ||
-      catalog.rules.acls.denials.has(catalog.rules.acls.subjectOfPeer(issuer))
+      this.hasOwnGrant(issuer) || catalog.rules.acls.denials.has(catalog.rules.acls.subjectOfPeer(issuer))
     if (!isGranted()) {
       await catalogStream.recheck().catch(() => {
         throw new BusyError(`This node can't read the catalog, so it doesn't know the permissions of ${issuer}`)
@@ -321,6 +320,11 @@ export class Access {
         ? new BusyError(`This node can't read the catalog, so it doesn't know the permissions of ${refusal.peer}`)
         : refusal
     }
+  }
+
+  /** Returns true if a peer has any grant besides those to everyone. */
+  hasOwnGrant (peer: string): boolean {
+    return this.#grants.hasAnyGrant(peer, true)
   }
 
   /** Returns true if an ACL denies a right to a peer or to the issuer of its credential, whatever their grants are. */

@@ -482,6 +482,18 @@ describe('reads over HTTP', () => {
       expect([status, JSON.parse(text).detail.split('. ').at(-1)]).to.deep.equal([401, 'Log in'])
     })
 
+    it('refuse an unknown host name for a key that only has the grants to everyone', async () => {
+      const [stream, path] = await create()
+      await operator.access.grant({ subject: '*', rights: ['read'], streams: stream.name })
+      const [stranger] = await userWith()
+      const [known] = await userWith({ rights: ['read'], streams: 'other' })
+      const host = { host: 'evil.example' }
+      const answers = [await stranger.get(path, host), await known.get(path, host), await stranger.get(path)]
+      await operator.access.revoke({ subject: '*', rights: ['read'], streams: stream.name })
+
+      expect(answers.map(({ status }) => status)).to.deep.equal([421, 200, 200])
+    })
+
     it('answer each wrong login before a proxy gives up, however many wait', async () => {
       const stranger = HttpClient.of(cluster, 1)
       const beganMs = cluster.now()

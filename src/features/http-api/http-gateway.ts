@@ -1,7 +1,7 @@
 /** Serves the HTTP API on a node. Each request passes the checks that all routes share, and then goes to its route. */
 import { createServer } from 'node:http'
 import openApi from '../../../docs/reference/openapi.json' with { type: 'json' }
-import { ANONYMOUS } from '../../access/users.js'
+import { ANONYMOUS, isUserId } from '../../access/users.js'
 import { unlessAborted } from '../../base/abort.js'
 import { addressGroupOf } from '../../base/address-group.js'
 import { RejectionLog } from '../../base/rejection-log.js'
@@ -17,7 +17,7 @@ import { HttpReads } from './read/stream-reads.js'
 import { TokenReads } from './read/token-reads.js'
 import { checkMethod, REQUEST_HEADERS, routeOf, ROUTES } from './routes.js'
 import { WAIT_MS } from './runtime.js'
-import { checkHost, checkOrigin } from './server/browser-checks.js'
+import { checkOrigin, isKnownHost, unknownHostError } from './server/browser-checks.js'
 import { Callers } from './server/callers.js'
 import { HttpConnections, IDLE_MS } from './server/connections.js'
 import { Reply } from './server/reply.js'
@@ -31,7 +31,7 @@ import type { Accepting, AcceptorOptions } from '../logins/server/acceptor.js'
 import type { Call } from './call.js'
 import type { Method, Route } from './routes.js'
 import type { HttpRuntime } from './runtime.js'
-import type { Sender } from './server/callers.js'
+import type { HttpCaller, Sender } from './server/callers.js'
 import type { HttpConnection } from './server/connections.js'
 
 /** the memory for the bodies of requests, and as much for reads of old records, so that readers never block writers */
@@ -66,6 +66,7 @@ export class HttpGateway {
   readonly #acceptor: Accepting
   readonly #connections: HttpConnections
   readonly #callers: Callers
+  readonly #streams: Streams
   readonly #openReads: OpenReads
   readonly #followers: PartitionFollowers
   readonly #handlers: Handlers
@@ -82,6 +83,7 @@ export class HttpGateway {
     this.#callers = new Callers(runtime, options.httpApiProxies ?? [])
     this.#refusals = new RejectionLog({ clock, report: line => log.warn('%s', line) })
     const streams = new Streams(runtime, this.#callers)
+    this.#streams = streams
     this.#openReads = new OpenReads(runtime, streams)
     this.#followers = new PartitionFollowers(runtime)
     const memory = new RequestMemory(MEMORY_BYTES, cells)
@@ -176,8 +178,8 @@ export class HttpGateway {
       return
     }
     const caller = await this.#callers.identify(connection, sender, headers.authorization, reply.signal)
-    if (caller.peer === ANONYMOUS) {
-      checkHost(headers, this.#hosts)
+    if (!isKnownHost(headers, this.#hosts) && !await this.#isKnownCaller(caller)) {
+      throw unknownHostError(headers)
     }
     if (access.may(caller, 'describe')) {
       this.#connections.assign(connection, caller.client)
@@ -193,6 +195,21 @@ export class HttpGateway {
       query,
       hasEnvelopes: route === 'records'
     })
+  }
+
+  /** Returns false for a caller that a foreign page can act as. Such a page can create a key, and log in with it. */
+  async #isKnownCaller (caller: HttpCaller): Promise<boolean> {
+    const { access } = this.#runtime
+    const { peer } = caller
+    if (peer === ANONYMOUS) {
+      return false
+    }
+    if (isUserId(peer) || access.hasOwnGrant(peer)) {
+      return true
+    }
+    await this.#streams.catchUp(caller) // Another node may just have granted a right.
+
+    return access.hasOwnGrant(peer)
   }
 
   async #fail ({ host }: Pick<Sender, 'host'>, request: IncomingMessage, reply: Reply, err: unknown): Promise<void> {

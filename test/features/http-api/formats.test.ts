@@ -5,7 +5,7 @@ import { decodeEnvelope } from '../../../src/features/http-api/format/envelope.j
 import { isArray, isJson, partsOf } from '../../../src/features/http-api/format/json-parts.js'
 import { formatOffset, parseOffset } from '../../../src/features/http-api/format/offset.js'
 import { HttpError } from '../../../src/features/http-api/problem.js'
-import { checkHost, checkOrigin } from '../../../src/features/http-api/server/browser-checks.js'
+import { checkOrigin, isKnownHost } from '../../../src/features/http-api/server/browser-checks.js'
 import { someId } from '../../protocols/world.js'
 
 /** Returns the status of a check's error, or 200. */
@@ -135,7 +135,7 @@ describe('a request from a browser', () => {
       ''
     ]
 
-    expect(hosts.map(host => statusOf(() => checkHost({ host }, ['log.example']))))
-      .to.deep.equal([200, 200, 200, 200, 421, 421, 421, 421])
+    expect(hosts.map(host => isKnownHost({ host }, ['log.example'])))
+      .to.deep.equal([true, true, true, true, false, false, false, false])
   })
 })

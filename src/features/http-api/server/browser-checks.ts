@@ -29,18 +29,22 @@ export function checkOrigin (headers: IncomingHttpHeaders, allowed: readonly str
 }
 
 /**
- * Checks the host name of a request without a password or a token. A page can make its own name resolve to a node's
- * address, and its requests then have their own origin.
+ * Returns true if a request's host name can't be that of a foreign page. A page can make its own name resolve to a
+ * node's address, and its requests then have their own origin.
  *
  * @param allowed - in lower case
- * @throws {HttpError} for an unknown name
  */
-export function checkHost ({ host = 'localhost' }: IncomingHttpHeaders, allowed: readonly string[]): void {
+export function isKnownHost ({ host = 'localhost' }: IncomingHttpHeaders, allowed: readonly string[]): boolean {
   const [, bracketed, name = bracketed ?? ''] = HOST.exec(host.toLowerCase()) ?? []
-  if (name !== 'localhost' && isIP(name) === 0 && !allowed.includes(name)) {
-    throw new HttpError(
-      421,
-      `This node doesn't know the host name ${shown(host)}. Log in, or ask an operator to add it with --http-api-host`
-    )
-  }
+
+  return name === 'localhost' || isIP(name) !== 0 || allowed.includes(name)
+}
+
+export function unknownHostError ({ host }: IncomingHttpHeaders): HttpError {
+  return new HttpError(
+    421,
+    `This node doesn't know the host name ${
+      shown(host)
+    }. Log in as a user or with a key that has a grant of its own, or ask an operator to add the name with --http-api-host`
+  )
 }

@@ -41,10 +41,8 @@ export function isKnownHost ({ host = 'localhost' }: IncomingHttpHeaders, allowe
 }
 
 export function unknownHostError ({ host }: IncomingHttpHeaders): HttpError {
-  return new HttpError(
-    421,
-    `This node doesn't know the host name ${
-      shown(host)
-    }. Log in as a user or with a key that has a grant of its own, or ask an operator to add the name with --http-api-host`
-  )
+  const login = 'Log in as a user or with a key that has a grant of its own'
+  const remedy = `${login}, or ask an operator to add the name with --http-api-host`
+
+  return new HttpError(421, `This node doesn't know the host name ${shown(host)}. ${remedy}`)
 }

@@ -453,6 +453,22 @@ describe('an event store', () => {
       expect(failure.message).to.contain('has no partition 3')
     })
 
+    it("doesn't ask a node again for a page while it waits for its quota on another node", async () => {
+      const written = await create({ replication: 2 })
+      await written.append(keysFor(1_100).map(() => event('long')), { ack: 'all' })
+      const { master, segments } = await written.info()
+      const follower = segments[0]!.shards.find(({ peerId }) => peerId !== master!.peerId)!.peerId
+      await using reader = await cluster.connect()
+      const quota = { bytesPerSecond: 20_000 }
+      await client.access.grant({ subject: reader.peerId, rights: ['read'], streams: written.name, quota })
+      await cluster.sleep(1_000)
+      const shop = await reader.openStream(written.id)
+      // This read uses up the quota on only one of the nodes.
+      await textsOf(shop.stream({ where: ADA, limit: 500, node: follower, trust: 'node', fresh: false }))
+
+      expect(await textsOf(shop.stream({ where: ADA, fresh: false }))).to.have.length(1_100)
+    })
+
     it('never takes a missing or empty selector for all records', async () => {
       const shop = await create()
       await shop.append(event('a'))

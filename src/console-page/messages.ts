@@ -124,9 +124,14 @@ export interface StreamView {
   /** blocks that were left out because the page couldn't keep up */
   readonly skipped: number
   /** undefined in the live tail */
-  readonly search:
-    | { readonly done: boolean, readonly blocks: number, readonly bytes: number, readonly at: number | undefined }
-    | undefined
+  readonly search: {
+    readonly done: boolean,
+    /** true if the search has ended because the page can't show more blocks */
+    readonly isFull: boolean,
+    readonly blocks: number,
+    readonly bytes: number,
+    readonly at: number | undefined
+  } | undefined
 }
 
 /** How far the verification of all blocks of a stream is. */

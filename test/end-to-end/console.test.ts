@@ -724,9 +724,9 @@ describe('the console', () => {
       await browser.run("location.hash = '#/stream/shop'")
       await browser.page.fill('[name=header]', 'customer=c1')
       await browser.page.press('[name=header]', 'Enter')
-      await browser.textWith(/^100 records found in 100,[^]*sale 448\.[^]*sale 151\./m)
+      await browser.textWith(/^100 records found in 100,.* there may be more\.[^]*sale 448\.[^]*sale 151\./m)
       await browser.run("location.hash = '#/stream/shop?header=customer%3Dc1&text=sale+4.'")
-      await browser.textWith(/^1 record found in 150,/m)
+      await browser.textWith(/^1 record found in 150,.* read\.\s*$/m)
       await browser.run("location.hash = '#/stream/shop?header=customer%3Dc1&from=30&text=sale+44'")
       await browser.textWith(/^3 records found in 140,[^]*sale 442[^]*sale 448/m)
       await browser.run("location.hash = '#/stream/shop?header=till%3Dt1'")
@@ -832,11 +832,11 @@ describe('the console', () => {
     }
     const failing = await LocalCluster.start(3)
     const operator = await failing.operator()
-    const ledger = await operator.createStream('ledger')
-    await ledger.append('pay 99 to eve')
+    const ledger = await operator.createStream('ledger', { indexedHeaders: ['to'] })
+    await ledger.append({ value: 'pay 99 to eve' })
     await ledger.erase([0], { delayMs: 0 })
     await eventually('the erasure has sealed the segment', async () => (await ledger.info()).segments.length === 2)
-    const { token } = await ledger.append('pay 10 to ada')
+    const { token } = await ledger.append({ headers: { to: 'ada' }, value: 'pay 10 to ada' })
     for (const { peerId: node } of failing.file.nodes) {
       await ledger.stream({ from: token, follow: true, limit: 1, node }).next() // each node knows that it is committed
     }
@@ -855,6 +855,9 @@ describe('the console', () => {
       expect((await marks())[0]).to.equal('linked')
       await browser.open(`${own.url}?again#/stream/ledger?text=ada`)
       await browser.textWith('1 record found')
+      expect(await marks()).to.deep.equal(['linked'])
+      await browser.open(`${own.url}?again#/stream/ledger?header=to%3Dada`)
+      await browser.textWith('1 record found in 1,')
       expect(await marks()).to.deep.equal(['linked'])
 
       await browser.open(`${own.url}?again#/stream/ledger`)

@@ -155,7 +155,7 @@ function statusOf ({ rows, search, isSample }: StreamView, wanted: Search | unde
   }
   const found = `${counted(rows.length, 'record')} found in ${count(search.blocks)}, ${size(search.bytes)} read.`
   if (search.done) {
-    return found
+    return search.isFull ? `${found} The list is full, so there may be more.` : found
   }
   const place = search.at == null ? '' : ` at height ${count(search.at)}`
 

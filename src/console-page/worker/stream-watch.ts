@@ -3,7 +3,7 @@ import { systemClock } from '../../base/clock.js'
 import { withTimeout } from '../../base/deadline.js'
 import { LostBlocksError, StreamUnavailableError, TrimmedError, UnconfirmedError } from '../../base/errors.js'
 import { countWithoutGaps, decodeSeal, parseFrame, rangeBelow, SealReason, ownNameOf } from '../../chain/index.js'
-import { batchesOf, endOf, markOf, openStream, rethrowUnlessUnconfirmed } from './confirmed-or-linked.js'
+import { batchesOf, confirmedOrLinked, endOf, markOf, openStream, rethrowUnlessUnconfirmed } from './confirmed-or-linked.js'
 import { blocksOf, matcher, rowOf, searchedHeaderOf } from './rows.js'
 import { LIVE_ROWS_MAX, TailSample } from './tail-sample.js'
 import { VerifiedBatch } from '../../client/read/block.js'
@@ -230,7 +230,7 @@ export class StreamWatch {
     const { from } = search
     const { name, value } = searchedHeaderOf(search)
     const isWanted = matcher(search, this.#isRecord)
-    this.#search = { done: false, blocks: 0, bytes: 0, at: 0 }
+    this.#search = { done: false, isFull: false, blocks: 0, bytes: 0, at: 0 }
     if (value != null && this.#stream.settings.indexedHeaders?.includes(name) === true) {
       await this.#findIndexed([[headerTerm(name, value)]], from, isWanted)
     } else if (from === '') {
@@ -238,12 +238,12 @@ export class StreamWatch {
     } else {
       for await (const batch of batchesOf(this.#stream, { from: positionOf(from), signal: this.#signal })) {
         this.#take(batch, isWanted)
-        if (this.#kept.length >= ROWS_MAX) {
+        if (isFull(this.#kept)) {
           break
         }
       }
     }
-    this.#search = { ...this.#search, done: true }
+    this.#search = { ...this.#search, done: true, isFull: isFull(this.#kept) }
     this.#update()
   }
 
@@ -251,23 +251,21 @@ export class StreamWatch {
   async #findIndexed (selector: Selector, start: string, isWanted: (block: StreamBlock) => boolean): Promise<void> {
     const signal = this.#signal
     const newestFirst = !this.#isForward
-    const query = { selector, limit: ROWS_MAX, newestFirst, fresh: false, trust: 'majority' } as const
+    const query = { selector, limit: ROWS_MAX, newestFirst, fresh: false }
     let range: { from: number, to?: number } = {
       from: newestFirst ? 0 : await this.#stream.heightOf(positionOf(start), { signal })
     }
-    for (let missing = ROWS_MAX; missing > 0;) {
-      const page = await new KeyFinder(this.#stream.context, { ...query, ...range }).find(signal)
+    while (!isFull(this.#kept)) {
+      const { page, mark } = await confirmedOrLinked(async trust => ({
+        page: await new KeyFinder(this.#stream.context, { ...query, ...range, trust }).find(signal),
+        mark: trust === 'majority' ? 'verified' as const : 'linked' as const
+      }))
       const blocks = blocksOfPage(page)
       const at = blocks.at(-1)?.height
-      const found = blocks.filter(isWanted).slice(0, missing).map((block): Kept => ({
-        height: block.height,
-        block,
-        mark: 'verified'
-      }))
-      missing -= found.length
-      this.#kept = limited([...this.#kept, ...found].sort((a, b) => a.height - b.height), ROWS_MAX)
+      const found = blocks.filter(isWanted).map((block): Kept => ({ height: block.height, block, mark }))
+      this.#keep([...this.#kept, ...found].sort((a, b) => a.height - b.height))
       const bytes = blocks.reduce((sum, { data }) => sum + data.length, this.#search!.bytes)
-      this.#search = { done: false, blocks: this.#search!.blocks + blocks.length, bytes, at }
+      this.#search = { ...this.#search!, blocks: this.#search!.blocks + blocks.length, bytes, at }
       this.#update()
       if (!page.hasMore) {
         return
@@ -283,7 +281,7 @@ export class StreamWatch {
     let start = 0
     for (
       let size = SEARCH_BLOCKS_FIRST;
-      until > start && this.#kept.length < ROWS_MAX;
+      until > start && !isFull(this.#kept);
       size = Math.min(2 * size, SEARCH_BLOCKS_MAX)
     ) {
       const { from, to } = rangeBelow(this.#recoveries, until, size)
@@ -305,7 +303,7 @@ export class StreamWatch {
         start = Math.max(err.height, start + 1)
         this.#kept = [] // what is left of this part is read again
       }
-      this.#kept = limited([...this.#kept, ...newer], ROWS_MAX)
+      this.#keep([...this.#kept, ...newer])
     }
   }
 
@@ -342,8 +340,14 @@ export class StreamWatch {
         }
       }
     }
-    this.#kept = limited([...this.#kept, ...found], this.#search == null ? LIVE_ROWS_MAX : ROWS_MAX)
+    this.#keep([...this.#kept, ...found])
     this.#update()
+  }
+
+  /** Shows the newest of these blocks, as many as fit. A search from a position shows the oldest ones. */
+  #keep (ascending: readonly Kept[]): void {
+    const most = this.#search == null ? LIVE_ROWS_MAX : ROWS_MAX
+    this.#kept = this.#isForward ? limited(ascending.toReversed(), most).reverse() : limited(ascending, most)
   }
 
   /** true if the search starts at a position that the user has given */
@@ -431,7 +435,12 @@ export class StreamWatch {
   }
 }
 
-/** Drops the oldest blocks if there are too many, or if they keep too much memory. */
+/** Returns true if a search can't show any further block. */
+function isFull (kept: readonly Kept[]): boolean {
+  return kept.length >= ROWS_MAX || kept.reduce((sum, { block }) => sum + block.data.length, 0) > KEPT_BYTES_MAX
+}
+
+/** Drops the first blocks if there are too many, or if they keep too much memory. */
 function limited (kept: readonly Kept[], most: number): Kept[] {
   let bytes = 0
   let count = 0

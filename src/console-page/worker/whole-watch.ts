@@ -89,6 +89,7 @@ function merged (
     skipped: sum(({ skipped }) => skipped),
     search: search && {
       done: hasAll && views.every(({ search }) => search?.done === true),
+      isFull: views.some(({ search }) => search?.isFull === true) || sum(({ rows }) => rows.length) > ROWS_MAX,
       blocks: sum(({ search }) => search?.blocks),
       bytes: sum(({ search }) => search?.bytes),
       at: undefined

@@ -204,11 +204,13 @@ export class Rates {
   #findShares (payer: string, right: RatedRight, name: string): Share[] {
     const rules = this.#options.rules()
     const { clock } = this.#options
+    // A rate for everyone is meant for clients. Nodes need the stream to compact it, and to search it for other nodes.
+    const isNode = rules.nodes?.has(payer) === true
 
     return (['bytesPerSecond', 'blocksPerSecond'] as const).filter(measure => MEASURED[measure].rights.includes(right))
       .flatMap(measure => {
         const bounds = boundsOf(rules, payer, right, name, measure, clock.nowMicros())
-        if (bounds.length === 0) {
+        if (bounds.length === 0 || (isNode && bounds.some(({ subject }) => subject === ALL))) {
           return []
         }
         const rule = bounds.reduce((most, bound) => bound.quota![measure]! > most.quota![measure]! ? bound : most)

@@ -75,4 +75,21 @@ describe('a quota for reads', () => {
       kafka.close()
     }
   })
+
+  it("doesn't hold up the nodes' own work if everyone has it, and still limits clients", async () => {
+    const stream = await operator.createStream('public', { compact: true })
+    for (const key of 'abca') {
+      await stream.table().put(key, LARGE)
+    }
+    await operator.access.grant({ subject: '*', rights: ['read', 'append'], streams: '*', quota })
+    const reader = await cluster.connect(undefined, { deadlineMs: 3_000 })
+    const table = (await reader.openStream('public')).table()
+    await table.get('a')
+    const startMs = cluster.now()
+
+    await stream.table().put('d', 'x', { id: 'first' })
+    await stream.compact()
+    expect(cluster.now() - startMs).to.be.below(5_000)
+    expect(await failureOf(table.get('a'))).to.include({ name: 'QuotaError', subject: '*' })
+  })
 })

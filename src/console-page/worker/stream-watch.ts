@@ -3,7 +3,14 @@ import { systemClock } from '../../base/clock.js'
 import { withTimeout } from '../../base/deadline.js'
 import { LostBlocksError, StreamUnavailableError, TrimmedError, UnconfirmedError } from '../../base/errors.js'
 import { countWithoutGaps, decodeSeal, parseFrame, rangeBelow, SealReason, ownNameOf } from '../../chain/index.js'
-import { batchesOf, confirmedOrLinked, endOf, markOf, openStream, rethrowUnlessUnconfirmed } from './confirmed-or-linked.js'
+import {
+  batchesOf,
+  confirmedOrLinked,
+  endOf,
+  markOf,
+  openStream,
+  rethrowUnlessUnconfirmed
+} from './confirmed-or-linked.js'
 import { blocksOf, matcher, rowOf, searchedHeaderOf } from './rows.js'
 import { LIVE_ROWS_MAX, TailSample } from './tail-sample.js'
 import { VerifiedBatch } from '../../client/read/block.js'

@@ -11,6 +11,7 @@ import { ManualClock } from '../manual-clock.js'
 import { throwIfFailed } from '../../src/protocols/wire/errors.js'
 import { Failed } from '../../src/protocols/wire/failure.pb.js'
 import { PEER_CALLS_MAX } from '../../src/protocols/wire/gate.js'
+import { Libp2pNetwork } from '../../src/protocols/wire/network.js'
 import { giveUpSignal } from '../patience.js'
 import { MiB, prefixed, rejection, settle, until, World } from './world.js'
 import type { Channel } from '../../src/protocols/wire/channel.js'
@@ -212,6 +213,19 @@ describe('the gate', () => {
     expect(err).to.be.instanceOf(UnreachableError)
     expect(err.message).to.match(
       new RegExp(`^Could not reach ${other.where.peerId}: .*${node.where.peerId}.* \\(at /ip4/127.0.0.1/tcp/\\d+\\)$`)
+    )
+  })
+
+  it("describes a browser's WebSocket that fails, although its error is only an event", async () => {
+    const { libp2p, where } = await world.node()
+    const dialProtocol = (): never => {
+      throw new Event('error')
+    }
+    const network = new Libp2pNetwork({ dialProtocol, peerStore: libp2p.peerStore, getConnections: () => [] })
+    const peer = { peerId: where.peerId, addresses: ['/ip4/127.0.0.1/tcp/80/ws'] }
+
+    expect((await rejection(network.open(peer, PROTOCOL, MiB, giveUpSignal()))).message).to.equal(
+      `Could not reach ${where.peerId}: the WebSocket couldn't be opened (at /ip4/127.0.0.1/tcp/80/ws)`
     )
   })
 

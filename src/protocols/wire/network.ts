@@ -145,13 +145,21 @@ function reasonOf (err: Error, { addresses }: PeerAddresses, protocol: string): 
       return `it does not serve ${protocol}`
   }
   const errors = err instanceof AggregateError ? err.errors as unknown[] : [err]
-  // The transport puts "connection error" and the address before a reason that names both, so that is removed.
-  const reasons = new Set(
-    errors.map(error => (error instanceof Error ? error.message : String(error)).replace(/^connection error \S+: /, ''))
-  )
+  const reasons = new Set(errors.map(textOfDialError))
   const where = [...reasons].every(reason => HOST_AND_PORT.test(reason))
     ? ''
     : ` (at ${addresses.map(withoutPeer).join(', ')})`
 
   return `${[...reasons].join(', ')}${where}`
+}
+
+function textOfDialError (error: unknown): string {
+  // The transport for WebSockets throws the socket's event, in which a browser never gives the reason.
+  if (error instanceof Event) {
+    return "the WebSocket couldn't be opened"
+  }
+  const message = error instanceof Error ? error.message : String(error)
+
+  // The transport for TCP puts "connection error" and the address before a reason that names both.
+  return message.replace(/^connection error \S+: /, '')
 }

@@ -15,7 +15,6 @@ import {
 } from '../../../chain/index.js'
 import { isInAscending, joined } from '../../../chain/heights.js'
 import { partOf } from '../../../cluster/state/catalog-state.js'
-import { erasures, erasuresOf } from '../../../cluster/state/erasures.js'
 import { streams } from '../../../cluster/state/streams.js'
 import { groupBy } from '../../../base/group-by.js'
 import { framesOfSegment, segmentsOf } from '../sources/backed-up-frames.js'
@@ -28,12 +27,11 @@ import { openPipelineStream, producerOf, recordOrigin } from '../../pipelines/cl
 import { copiedRecord } from '../../../client/write/copied-record.js'
 import { SequenceWriter } from '../../../client/write/sequence-writer.js'
 import { Partitions } from '../../../client/partitions/partitions.js'
-import { latestLists } from './former-entries.js'
+import { latestLists, requestedErasures } from './former-entries.js'
 import type { StreamLists } from '../../../access/rules.js'
 import type { Height, HeightRange, StreamId, Timestamp } from '../../../chain/index.js'
 import type { CoreClient } from '../../../client/core-client.js'
 import type { Partition } from '../../../client/partition.js'
-import type { CatalogState } from '../../../cluster/state/catalog-state.js'
 import type { NamedStream } from '../../../cluster/state/streams.js'
 import type { BackedUpStream, Manifest } from '../folder/manifest.js'
 import type { Found, Runs } from './runs.js'
@@ -76,8 +74,10 @@ export async function copyStreams (
     ? await currentCatalog(client, cluster, signal)
     : await backedUpCatalog(runs.folder, signal)
   const originals = await entriesInRuns(restoring, chosen)
+  const ids = chosen.map(({ backedUp }) => backedUp.id)
   // The lists in a run may name keys whose permissions were revoked since.
-  const lists = await latestLists(chosen.map(({ backedUp }) => backedUp.id), restoring, cluster, state)
+  const lists = await latestLists(ids, restoring, cluster, state)
+  const requested = await requestedErasures(ids, restoring, cluster, state)
 
   let done = 0
   const copies = (await inParallel(wholes, STREAMS_AT_ONCE, async partitions => {
@@ -99,7 +99,8 @@ export async function copyStreams (
       await inParallel(whole.parts.all, STREAMS_AT_ONCE, async target => {
         const found = partitions[target.settings.partition ?? 0]!
         const { kafkaStart } = originals.get(found.backedUp.id) ?? {}
-        await copyBlocks(restoring, found, { target, count }, erasedOf(found.backedUp, state, kafkaStart))
+        const erased = erasedOf(found.backedUp, requested.get(found.backedUp.id)!, kafkaStart)
+        await copyBlocks(restoring, found, { target, count }, erased)
         if (count === counts.at(-1)) {
           onDone(++done, chosen.length)
         }
@@ -148,9 +149,8 @@ async function entriesInRuns ({ runs, signal }: Restoring, all: readonly Found[]
  *
  * @param kafkaStart - the height below which Kafka's clients have deleted the records, which are left out too
  */
-function erasedOf ({ id, erased }: BackedUpStream, state: CatalogState, kafkaStart = 0): HeightRange[] {
+function erasedOf ({ erased }: BackedUpStream, requested: readonly HeightRange[], kafkaStart = 0): HeightRange[] {
   const deleted = kafkaStart === 0 ? [] : [{ from: 0, to: kafkaStart }]
-  const requested = erasuresOf(partOf(state, erasures), id).flatMap(({ runs }) => runs)
 
   return joined(
     [...deleted, ...requested, ...erased.map(([from, to]) => ({ from, to }))].sort((a, b) => a.from - b.from)

@@ -1,15 +1,16 @@
 /**
- * The catalog's state forgets a stream's configs and permissions when the stream is purged. The catalog's blocks still
- * have them, including the changes after the backup.
+ * The catalog's state forgets a stream's configs and permissions when the stream is purged, and its erasures if it
+ * needs their room. The catalog's blocks still have all of them, including the changes after the backup.
  */
 import { subjectOf } from '../../../access/users.js'
 import { fromBase64 } from '../../../chain/index.js'
 import { access } from '../../../cluster/state/access.js'
 import { foundCatalog, partOf } from '../../../cluster/state/catalog-state.js'
+import { erasures, erasuresOf } from '../../../cluster/state/erasures.js'
 import { recordOf, streams } from '../../../cluster/state/streams.js'
 import { applyNew, replayCatalog } from '../sources/catalog-replay.js'
 import type { Rule, StreamLists } from '../../../access/rules.js'
-import type { CatalogCommand, StreamId } from '../../../chain/index.js'
+import type { CatalogCommand, HeightRange, StreamId } from '../../../chain/index.js'
 import type { FormerEntry } from '../../../chain/pb/catalog.pb.js'
 import type { CatalogState } from '../../../cluster/state/catalog-state.js'
 import type { NamedStream } from '../../../cluster/state/streams.js'
@@ -36,7 +37,7 @@ export async function formerEntries (
   steps: readonly Step[]
 ): Promise<Map<StreamId, FormerEntry>> {
   const ids = steps.map(({ planned }) => planned.stream)
-  const { state, purged } = await replayKeeping(ids, restoring, restoring.runs.folder.cluster)
+  const { state, purged } = await replay(restoring, restoring.runs.folder.cluster, first => purgedKeeper(ids, first))
   // Like a write, a lock is lost if it came after the backup. A lock that had begun by then is completed.
   const locked = new Set(steps.filter(({ plan }) => plan.cut.isLocked).map(({ planned }) => planned.partOf))
 
@@ -63,39 +64,78 @@ export async function latestLists (
   if (purged.length === 0) {
     return lists
   }
-  const replayed = await replayKeeping(purged, restoring, cluster)
+  const replayed = await replay(restoring, cluster, first => purgedKeeper(purged, first))
 
   return partOf(replayed.state, access).lists
 }
 
 /**
- * Replays the catalog of the backup's cluster, and keeps the permissions of these streams when they are purged.
- *
- * @param cluster - the client's cluster. If the backup is of another cluster, the catalog comes from its newest run
+ * Returns the heights of all erasures that were requested in these streams, including those that the catalog's state has
+ * dropped since a stream was purged. The parameters are those of `latestLists`.
  */
-async function replayKeeping (
+export async function requestedErasures (
   ids: readonly StreamId[],
-  { client, runs: { folder }, signal }: Restoring,
-  cluster: StreamId
-): Promise<Replayed> {
-  if (cluster === folder.cluster) {
-    const catalog = await client.openPartition(cluster, { signal })
-    const keeper = purgedKeeper(ids, foundCatalog(catalog.genesis!))
-    await applyNew(catalog, keeper.state, signal, keeper)
-    return keeper
+  restoring: Restoring,
+  cluster: StreamId,
+  state: CatalogState
+): Promise<ReadonlyMap<StreamId, readonly HeightRange[]>> {
+  const requested = new Map(ids.map(id => [id, requestedIn(state, id)]))
+  const dropped = ids.filter(id => partOf(state, erasures).dropped.has(id))
+  if (dropped.length > 0) {
+    await replay(restoring, cluster, earlier => ({
+      before (command) {
+        if (isPurge(command)) {
+          const { byId } = partOf(earlier, streams)
+          for (const id of dropped.filter(id => byId.get(id)?.purgeAt != null)) {
+            requested.set(id, requestedIn(earlier, id))
+          }
+        }
+      }
+    }))
   }
-  const { catalog } = await folder.manifest()
-  const keeper = purgedKeeper(ids, foundCatalog(fromBase64(catalog.genesis)))
-  await replayCatalog(folder, catalog, keeper.state, signal, keeper)
 
-  return keeper
+  return requested
 }
 
+function requestedIn (state: CatalogState, stream: StreamId): HeightRange[] {
+  return erasuresOf(partOf(state, erasures), stream).flatMap(({ runs }) => runs)
+}
+
+/**
+ * Replays the catalog of the backup's cluster from its beginning, and returns the observer of that replay.
+ *
+ * @param cluster - the client's cluster. If the backup is of another cluster, the catalog comes from its newest run
+ * @param observerOf - gets the state that the replay changes
+ */
+async function replay<Observer extends ReplayObserver> (
+  { client, runs: { folder }, signal }: Restoring,
+  cluster: StreamId,
+  observerOf: (state: CatalogState) => Observer
+): Promise<Observer> {
+  if (cluster === folder.cluster) {
+    const catalog = await client.openPartition(cluster, { signal })
+    const state = foundCatalog(catalog.genesis!)
+    const observer = observerOf(state)
+    await applyNew(catalog, state, signal, observer)
+    return observer
+  }
+  const { catalog } = await folder.manifest()
+  const state = foundCatalog(fromBase64(catalog.genesis))
+  const observer = observerOf(state)
+  await replayCatalog(folder, catalog, state, signal, observer)
+
+  return observer
+}
+
+function isPurge ({ change }: CatalogCommand): boolean {
+  return change.streamPurged != null
+}
+
+/** Returns an observer that keeps the permissions of these streams when they are purged. */
 function purgedKeeper (ids: readonly StreamId[], state: CatalogState): Replayed & ReplayObserver {
   const rules = partOf(state, access)
   const { byId } = partOf(state, streams)
   const purged = new Map<StreamId, NamedStream>()
-  const isPurge = ({ change }: CatalogCommand): boolean => change.streamPurged != null
   let removed: Removed[] = []
 
   return {

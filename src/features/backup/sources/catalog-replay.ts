@@ -33,7 +33,7 @@ export interface ReplayObserver {
   /** is called with each command before the command is checked */
   before?(command: CatalogCommand): void
   /** is called with each valid command after the command was applied */
-  applied(command: CatalogCommand): void
+  applied?(command: CatalogCommand): void
 }
 
 /**
@@ -113,7 +113,7 @@ async function applyFrame (state: CatalogState, frame: Frame, observer: ReplayOb
         observer?.before?.(command)
       }
       if (applyBlock(state, { height, timestamp: frame.timestamp, command }) == null && command != null) {
-        observer?.applied(command)
+        observer?.applied?.(command)
       }
     }
   }

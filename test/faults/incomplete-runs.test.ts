@@ -141,6 +141,19 @@ describe('a backup', () => {
       expect((await restore(client, BACKUP)).skipped).to.deep.equal([])
     })
 
+    it('reports no success for the earlier run after that one was restored, or was begun', async () => {
+      await replaceCluster()
+      await restore(client, BACKUP, { run: 2, streams: ['jobs'] })
+      const { moment, streams, skipped } = await restore(client, BACKUP, { run: 1 })
+
+      expect([moment, streams.map(({ name }) => name)]).to.deep.equal([undefined, ['results']])
+      expect(skipped.map(({ name }) => name)).to.have.members(['jobs', 'jobs/groups/workers'])
+      expect(skipped.find(({ name }) => name === 'jobs')!.reason).to.include('has kept its blocks of run 2')
+      expect((await restore(client, BACKUP, { run: 1, streams: ['jobs'] })).streams).to.deep.equal([])
+      expect((await restore(client, BACKUP, { run: 2 })).skipped).to.deep.equal([])
+      expect(await textsOf('jobs')).to.deep.equal(['one', 'two', 'three'])
+    })
+
     it('takes copies from one run', async () => {
       await cluster.startNode(node)
 

@@ -24,8 +24,9 @@ import { inParallel } from '../../../base/in-parallel.js'
 import { ArchiveSource } from '../sources/archive-source.js'
 import { awaitsRestore, findAdditions } from './added-partitions.js'
 import { archivedPartOf, erasedSince } from './attach-archive.js'
+import { streamIn } from './runs.js'
 import { stagesOf } from './stages.js'
-import type { Descriptor, HeightRange, Settings, Signer, StreamId } from '../../../chain/index.js'
+import type { Descriptor, Height, HeightRange, Settings, Signer, StreamId } from '../../../chain/index.js'
 import type { RecoveryPlan, Survey } from '../../../client/admin/recover.js'
 import type { RecoverySource } from '../../../client/admin/stream-source.js'
 import type { CatalogState } from '../../../cluster/state/catalog-state.js'
@@ -152,8 +153,10 @@ async function planStage (
     for (const one of added.filter(({ genesis }) => family.some(({ stream }) => stream === genesis.partitionOf))) {
       family.push({ name: one.name, stream: one.stream, found: undefined, isPurged: false, added: one })
     }
+    const stepsBefore = steps.length
     const before = steps.length + repeated.length + skipped.length
     const backedUp = new Map(family.map(({ name, found }) => [name, found?.backedUp.settings]))
+    const ahead: SkippedStream[] = []
     await inParallel(family, STREAMS_AT_ONCE, async candidate => {
       const { name, stream, isPurged } = candidate
       const parent = parentOf(name) ?? name
@@ -170,15 +173,23 @@ async function planStage (
         if (reason != null && (isNeeded || isRepeated)) {
           skipped.push({ name, reason })
         }
+        const whyAhead = isNeeded || isRepeated ? await whyCutLater(restoring, step) : undefined
+        if (whyAhead != null) {
+          ahead.push({ name, reason: whyAhead })
+        }
         if (isNeeded) {
           steps.push(step)
-        } else if (isRepeated && reason == null) {
+        } else if (isRepeated && reason == null && whyAhead == null) {
           repeated.push({ ...part, recovery, missing: [] })
         }
       } catch (err) {
         skipped.push(skippedBy(err, name, signal))
       }
     })
+    // A damaged part of a named stream may come from an earlier run than the other parts. The plan warns of that.
+    if (name == null || steps.slice(stepsBefore).every(({ plan }) => plan.needs !== 'signing')) {
+      skipped.push(...ahead)
+    }
     if (isOnly && steps.length + repeated.length + skipped.length === before && family.length > 0) {
       skipped.push({
         name: name ?? 'every stream',
@@ -200,17 +211,38 @@ async function planStage (
  * Returns why a stream doesn't get all blocks of its run; undefined if it does. A recovery can't be undone, so a
  * restore of a later run doesn't bring back what an earlier restore has cut off.
  */
-function whyCutEarlier ({ plan, found }: Step): string | undefined {
-  if (plan.needs === 'signing' || found == null) {
-    return undefined
-  }
-  const recovery = plan.needs === 'serving' ? plan.signed.recovery : plan.recovery
-  const { end, recoveries = [] } = found.backedUp
-  if (recovery == null || end <= recovery.cut || recoveries.some(({ id }) => id === recovery.id)) {
+function whyCutEarlier (step: Step): string | undefined {
+  const { found } = step
+  const cut = cutSinceRun(step)
+  if (found == null || cut == null || found.backedUp.end <= cut) {
     return undefined
   }
 
-  return `an earlier restore or recovery has cut it at height ${recovery.cut}, so it doesn't get the later blocks of run ${found.manifest.run}. To get them as a copy, pass --prefix`
+  return `an earlier restore or recovery has cut it at height ${cut}, so it doesn't get the later blocks of run ${found.manifest.run}. To get them as a copy, pass --prefix`
+}
+
+/** Returns why a stream doesn't go back to the run that the caller has named: it was restored from a later run. */
+async function whyCutLater ({ runs, options }: Restoring, step: Step): Promise<string | undefined> {
+  const { found } = step
+  const cut = cutSinceRun(step)
+  if (options.run == null || found == null || cut == null || cut <= found.backedUp.end) {
+    return undefined
+  }
+  const used = await runs.find(one => streamIn(one, found.backedUp.id)?.end === cut)
+
+  return used &&
+    `an earlier restore or recovery has kept its blocks of run ${used.run}, so it can't go back to run ${found.manifest.run}. To get that state as a copy, pass --prefix`
+}
+
+/** Returns the height at which a stream was cut by its last recovery; undefined if its run has that recovery. */
+function cutSinceRun ({ plan, found }: Step): Height | undefined {
+  if (plan.needs === 'signing') {
+    return undefined
+  }
+  const recovery = plan.needs === 'serving' ? plan.signed.recovery : plan.recovery
+  const isInRun = found?.backedUp.recoveries?.some(({ id }) => id === recovery?.id) === true
+
+  return isInRun ? undefined : recovery?.cut
 }
 
 /** @throws {InvalidArgumentError} if no key may sign a recovery, or the archive lacks data and that isn't accepted */

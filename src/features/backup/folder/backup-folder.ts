@@ -12,7 +12,18 @@ import { systemClock } from '../../../base/clock.js'
 import { ArchiveUnavailableError, InvalidArgumentError, InvalidBackupError } from '../../../base/errors.js'
 import { groupBy } from '../../../base/group-by.js'
 import { inParallel } from '../../../base/in-parallel.js'
-import { bytesEqual, concat, HASH_BYTES, hashToId, isHashId, sha256, trusting } from '../../../chain/index.js'
+import {
+  bytesEqual,
+  concat,
+  firstSegment as firstSegmentOf,
+  fromBase64,
+  HASH_BYTES,
+  hashToId,
+  isHashId,
+  namedBySeal,
+  sha256,
+  trusting
+} from '../../../chain/index.js'
 import { decodeOpenProof, encodeOpenProof } from '../../../protocols/open/codec.js'
 import { verifySignature } from '../../../transport/signatures.js'
 import { countsAsKept, decodeManifest, encodeManifest, lastBlockOf, lastSegmentOf, timelineOf } from './manifest.js'
@@ -164,17 +175,7 @@ export class BackupFolder {
     const seals = hasGaps || kept.some(({ recoveries }) => recoveries != null) ? await this.seals(id) : undefined
     const needs = kept.map(stream => {
       const last = lastSegmentOf(stream)
-      const chain = last == null ? undefined : seals?.before(last)
-      const lastHash = lastBlockOf(stream)?.hash
-      return ({ number, seal }: SegmentObject): boolean => {
-        if (number < stream.firstSegment || chain == null) {
-          return number >= stream.firstSegment
-        }
-        // The segment that was open in this run may have been sealed since, so any object with its number is kept.
-        return number < chain.length
-          ? seal === sealNameOf(chain[number]!.certificate.hash)
-          : number === chain.length && lastHash != null
-      }
+      return neededObjects(stream, files, last == null ? undefined : seals?.before(last))
     })
 
     return [
@@ -274,6 +275,37 @@ export class BackupFolder {
     }
 
     return keys
+  }
+}
+
+/**
+ * Returns a function that tells whether a run needs an object of a stream. The objects of a history that a recovery has
+ * cut off must go with the last run that has them, because no erasure reaches their records.
+ *
+ * @param chain - the seals before the stream's last segment in that run, if they are known
+ */
+function neededObjects (
+  stream: BackedUpStream,
+  files: StreamFiles,
+  chain: readonly CertifiedSeal[] | undefined
+): (object: SegmentObject) => boolean {
+  const { id, genesis, firstSegment, end } = stream
+  if (chain == null) {
+    return ({ number }) => number >= firstSegment
+  }
+  const last = chain.length
+  const lastHash = lastBlockOf(stream)?.hash
+  const sealed = lastHash && files.sealed(last, lastHash)
+  const segment = last === 0 ? firstSegmentOf(fromBase64(genesis)) : namedBySeal(id, chain[last - 1]!.frameBytes)
+  const parts = segment == null ? [] : files.beginningOf(segment, timelineOf(stream, last))
+  // An object replaces the parts when their segment is sealed. The run doesn't know that seal, so any object may be it.
+  const isSealedSince = lastHash != null && sealed == null && (parts.at(-1)?.end ?? 0) < end
+
+  return ({ number, seal }) => {
+    if (number < firstSegment || number > last) {
+      return false
+    }
+    return number < last ? seal === sealNameOf(chain[number]!.certificate.hash) : isSealedSince || seal === sealed?.seal
   }
 }
 

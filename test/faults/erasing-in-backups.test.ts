@@ -1,7 +1,8 @@
-/** What `stream erase --backup` finds in the runs of a backup after a restore. */
+/** What `stream erase --backup` finds in the runs of a backup, and what stays in its files. */
 import { expect } from 'chai'
 import { backup, restore } from '../../src/features/backup/index.js'
 import { collect } from '../client/support.js'
+import { eventually } from '../cluster/eventually.js'
 import { mountStore } from '../cluster/memory-directory.js'
 import { runCommand } from '../cluster/run-command.js'
 import { VirtualCluster } from '../cluster/virtual-cluster.js'
@@ -11,7 +12,7 @@ import type { MemoryStore } from '../features/archive/memory-store.js'
 const BACKUP = '/virtual/erasing'
 const ERASE = ['stream', 'erase', 'shop', '--header', 'customer=ada', '--now']
 
-describe('an erasure by header after a restore', () => {
+describe('an erasure by header in a backup', () => {
   let cluster: VirtualCluster
   let client: Client
   let shop: Stream
@@ -35,12 +36,16 @@ describe('an erasure by header after a restore', () => {
     return (await collect((await client.openStream('old/shop')).stream())).map(block => block.text())
   }
 
+  function filesWith (text: string): string[] {
+    return [...store.objects].filter(([, { data }]) => Buffer.from(data).includes(text)).map(([key]) => key)
+  }
+
   beforeEach(async () => {
     cluster = await VirtualCluster.start(1, { closed: true })
     client = await cluster.operator()
     store = cluster.world.bucket.newMemory()
     unmount = mountStore(BACKUP, store)
-    shop = await client.createStream('shop', { indexedHeaders: ['customer'] })
+    shop = await client.createStream('shop', { indexedHeaders: ['customer'], segmentBytes: 64 * 1024 })
     await write('ada', 'first')
     await write('bob', 'other')
     await backup(client, BACKUP)
@@ -84,5 +89,42 @@ describe('an erasure by header after a restore', () => {
     expect((await runCommand(cluster, [...ERASE, '--backup', BACKUP])).code).to.equal(0)
     expect([...store.objects.keys()].filter(key => key.includes(shop.id) && key.includes('0000000000-open')))
       .to.deep.equal([])
+  })
+
+  for (const isWritten of [false, true]) {
+    it(`leaves no sealed segment that was cut off, if the stream is ${isWritten ? 'written again' : 'idle'}`, async () => {
+      for (let count = 0; count < 24; count++) {
+        await shop.append({ key: 'ada', value: 'lost'.padEnd(7_500) })
+      }
+      await backup(client, BACKUP)
+      await restoreRun(1)
+      if (isWritten) {
+        await write('bob', 'later')
+      }
+      expect(filesWith('lost ')).to.not.deep.equal([])
+      const { run } = await backup(client, BACKUP, { keep: 1 })
+
+      expect(filesWith('lost ')).to.deep.equal([])
+      expect(await textsInRun(run)).to.deep.equal(['first', 'other', ...isWritten ? ['later'] : []])
+    })
+  }
+
+  it('fails while runs have records in partitions that a purged stream has returned without', async () => {
+    const plain = await client.createStream('plain', { content: 'records' })
+    await plain.append({ key: 'ada', value: 'first' })
+    await backup(client, BACKUP)
+    await plain.alter({ partitions: 2 })
+    await plain.partitions[1]!.append({ key: 'ada', value: 'lost partition' })
+    await backup(client, BACKUP)
+    await plain.remove({ graceMs: 0 })
+    await eventually('it is purged', async () => (await client.listRemoved()).length === 0)
+    await restore(client, BACKUP, { streams: ['plain'], run: 2 })
+    const erase = ['stream', 'erase', 'plain', '--record-key', 'ada', '--now', '--backup', BACKUP]
+    const { code, stderr } = await runCommand(cluster, erase)
+
+    expect(code).to.equal(1)
+    expect(stderr).to.include('The backup has 1 such record of plain that a restore or a recovery has cut off')
+    await backup(client, BACKUP, { keep: 1 })
+    expect(filesWith('lost partition')).to.deep.equal([])
   })
 })

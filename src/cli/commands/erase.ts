@@ -2,7 +2,8 @@
 import { readFile } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { resolveLocation } from '../../features/archive/store/open-store.js'
-import { recordsInBackup } from '../../features/backup/sources/records-in-backup.js'
+import { isGone } from '../../features/backup/sources/catalog-replay.js'
+import { laterPartitionsInBackup, recordsInBackup } from '../../features/backup/sources/records-in-backup.js'
 import { CatenaryError, NotAllowedError } from '../../base/errors.js'
 import { joined } from '../../chain/heights.js'
 import { fromText } from '../../chain/index.js'
@@ -29,7 +30,7 @@ import { selectHeaderOption, whereOf } from '../options/record-selection.js'
 import { selectionOf } from '../../client/selection.js'
 import type { Selector } from '../../chain/records/selector.js'
 import type { SelectionArguments } from '../options/record-selection.js'
-import type { Height } from '../../chain/index.js'
+import type { Height, StreamId } from '../../chain/index.js'
 import type { Client, EraseOptions, Stream } from '../../api/surface.js'
 import type { Erasure } from '../../protocols/admin/service.js'
 import type { FoundBlocks } from './pipelines/erase-copies.js'
@@ -372,24 +373,58 @@ async function blocksIn (
     const gaps = recoveries.map(({ cut, resumeAt }) => ({ from: cut, to: resumeAt }))
     const ranges = joined([{ from: 0, to: below }, ...gaps].filter(({ from, to }) => from < to))
     const inBackup = ranges.length === 0 || backup == null ? [] : await recordsInBackup(resolveLocation(cwd, backup), {
-      cluster: (await client.status({ signal })).find(({ status }) => status != null)!.status!.cluster,
+      cluster: await clusterOf(client, signal),
       stream: stream.id,
       selector,
       ranges
     }, signal)
     const trimmed = inBackup.filter(({ height }) => height < below)
+    let cutOff = inBackup.length - trimmed.length
+    if (backup != null && gaps.length > 0 && stream.settings.partition == null) {
+      cutOff += await countInLostPartitions(client, resolveLocation(cwd, backup), { stream, selector }, signal)
+    }
     // an erased record has no key any longer, so the copies of all erased ones are wanted
     const erased = derived ? rangesOfErasures(dueOf(await stream.erasures.summary({ signal }))) : []
     found.push({
       stream,
       blocks: [...trimmed, ...kept],
       erased,
-      cutOff: backup == null && gaps.some(({ to }) => to > below) ? 'unknown' : inBackup.length - trimmed.length,
+      cutOff: backup == null && gaps.some(({ to }) => to > below) ? 'unknown' : cutOff,
       unsearchedBelow: below > 0 && backup == null ? below : undefined
     })
   }
 
   return found
+}
+
+/**
+ * Counts a backup's selected records in the partitions that a stream no longer has. A purged stream loses partitions if
+ * it returns from a run from before they were added.
+ */
+async function countInLostPartitions (
+  client: Client,
+  backup: string,
+  { stream, selector }: { readonly stream: Stream, readonly selector: Selector },
+  signal: AbortSignal
+): Promise<number> {
+  const search = { cluster: await clusterOf(client, signal), selector, ranges: [{ from: 0, to: Infinity }] }
+  let count = 0
+  for (const partition of await laterPartitionsInBackup(backup, stream.id)) {
+    try {
+      await client.openPartition(partition, { signal })
+    } catch (err) {
+      if (!isGone(err)) {
+        throw err
+      }
+      count += (await recordsInBackup(backup, { ...search, stream: partition }, signal)).length
+    }
+  }
+
+  return count
+}
+
+async function clusterOf (client: Client, signal: AbortSignal): Promise<StreamId> {
+  return (await client.status({ signal })).find(({ status }) => status != null)!.status!.cluster
 }
 
 /** Finds the partition of each token. @param texts - heights and tokens */

@@ -1,7 +1,7 @@
 /** Finds what only a backup still has, because a trim or a recovery has removed it from the cluster. */
 import { matches, RecordTerms } from '../../../chain/records/selector.js'
 import { isIn, without } from '../../../chain/heights.js'
-import { toHex } from '../../../chain/index.js'
+import { decodeGenesis, fromBase64, toHex } from '../../../chain/index.js'
 import { blocksWithin, segmentsOf, tokenOf } from './backed-up-frames.js'
 import { BackupFolder } from '../folder/backup-folder.js'
 import { InvalidArgumentError } from '../../../base/errors.js'
@@ -58,6 +58,22 @@ export async function recordsInBackup (
   }
 
   return [...found].map(([height, token]) => ({ height, token })).sort((a, b) => a.height - b.height)
+}
+
+/** Returns the ids of a stream's partitions after the first one, from all runs of a backup. */
+export async function laterPartitionsInBackup (directory: string, stream: StreamId): Promise<StreamId[]> {
+  const folder = await BackupFolder.open(directory)
+  const found = new Set<StreamId>()
+  for (const run of await folder.runs()) {
+    const { streams = [] } = await folder.manifestIfKept(run) ?? {}
+    for (const { id, settings, genesis } of streams) {
+      if (settings.partition != null && decodeGenesis(fromBase64(genesis)).partitionOf === stream) {
+        found.add(id)
+      }
+    }
+  }
+
+  return [...found]
 }
 
 /** Returns the runs that have blocks or survivors of a stream below a height, the oldest first. */

@@ -92,7 +92,7 @@ describe('an erasure by header in a backup', () => {
   })
 
   for (const isWritten of [false, true]) {
-    it(`leaves no sealed segment that was cut off, if the stream is ${isWritten ? 'written again' : 'idle'}`, async () => {
+    it(`leaves no segment that was cut off, if the stream is ${isWritten ? 'written again' : 'idle'}`, async () => {
       for (let count = 0; count < 24; count++) {
         await shop.append({ key: 'ada', value: 'lost'.padEnd(7_500) })
       }

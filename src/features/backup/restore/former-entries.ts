@@ -70,8 +70,8 @@ export async function latestLists (
 }
 
 /**
- * Returns the heights of all erasures that were requested in these streams, including those that the catalog's state has
- * dropped since a stream was purged. The parameters are those of `latestLists`.
+ * Returns the heights of all erasures that were requested in these streams, including those that the catalog's state
+ * has dropped since a stream was purged. The parameters are those of `latestLists`.
  */
 export async function requestedErasures (
   ids: readonly StreamId[],

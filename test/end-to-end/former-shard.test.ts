@@ -79,6 +79,46 @@ describe('a node from which a stream has moved away, in a cluster that loses all
     expect(cluster.filesWith('old address')).to.deep.equal([])
   })
 
+  it('deletes a compacted segment whose seal it has missed before it states that a key is erased', async () => {
+    await orders.append({ key: 'ada', value: 'old address' }, { ack: 'all' })
+    const away = [0, 1, 2, 3].findLast(index => cluster.pathsOf(index, orders.id).length > 0)!
+    await cluster.stopNode(away)
+    await orders.append({ key: 'ada', value: 'new address' })
+    await orders.alter({ compact: true })
+    await orders.compact()
+    await orders.eraseKey('ada', { delayMs: 0 })
+    await cluster.sleep(30_000)
+    await cluster.startNode(away)
+    await orders.erasures.gone()
+
+    expect(cluster.filesWith('old address')).to.deep.equal([])
+  })
+
+  it("doesn't rely on its former role just after a pause, when it states that a key is erased", async () => {
+    await orders.append({ key: 'ada', value: 'old address' }, { ack: 'all' })
+    await orders.alter({ compact: true })
+    await cluster.sleep(3_000)
+    const { process, core } = cluster.world.machines.map(({ life }) => life!)
+      .find(life => life.core!.runtime.shards.tail(orders.id)?.role === 'master')!
+    process.stop()
+    await cluster.sleep(15_000)
+    await orders.append({ key: 'ada', value: 'new address' })
+    await orders.compact()
+    await orders.eraseKey('ada', { delayMs: 0 })
+    await cluster.sleep(40_000)
+    const { catalog, claims, eraser } = core!.runtime
+    claims.receive = () => {} // The catalog arrives before the first heartbeats.
+    process.goOn()
+
+    for (let passedMs = 0; passedMs < 100; passedMs += 2) {
+      const isStated = catalog.lastDue.has(orders.id) && (await eraser.state()).left.length === 0
+      expect(isStated ? cluster.filesWith('old address') : []).to.deep.equal([])
+      await cluster.sleep(2)
+    }
+    await orders.erasures.gone()
+    expect(cluster.filesWith('old address')).to.deep.equal([])
+  })
+
   it("deletes a transaction's staged copy of an erased record", async () => {
     await client.transaction(async tx => {
       tx.append(orders, { key: 'ada', value: 'old address' })

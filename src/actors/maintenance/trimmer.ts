@@ -12,7 +12,7 @@ import { mayTrimBefore } from '../sealed/retention.js'
 import type { HeldShard } from '../sealed/held-shards.js'
 import { ShardSelection } from '../runtime/shard-selection.js'
 import type { Clock } from '../../base/clock.js'
-import type { Settings, StreamId } from '../../chain/index.js'
+import type { SegmentId, Settings, StreamId } from '../../chain/index.js'
 import type { Events } from '../../base/events.js'
 import type { ShardCatalog } from '../ports.js'
 import type { Logger } from '../../base/log.js'
@@ -262,6 +262,20 @@ export class Trimmer extends Job {
     })
   }
 
+  /**
+   * Stops an open shard of a trimmed segment if it has missed its seal, because no other shard is left to send that
+   * seal. The shard can then be deleted like a sealed one.
+   */
+  async retire (segment: SegmentId): Promise<void> {
+    const { shards } = this.#options
+    await this.#inTurn(async () => {
+      const owner = shards.owner(segment)
+      if (owner != null && owner.certificate == null) {
+        await shards.retire(owner)
+      }
+    })
+  }
+
   /** Deletes the trimmed segments of some streams without the usual delay. */
   async removeTrimmed (streams: ReadonlySet<StreamId>): Promise<void> {
     for (const record of this.#trimmed().filter(({ stream }) => streams.has(stream))) {
@@ -370,7 +384,7 @@ export class Trimmer extends Job {
   }
 
   async #removeDue (): Promise<void> {
-    const { segments, clock, log, sealHistory, shards } = this.#options
+    const { segments, sealedSegments, clock, log, sealHistory } = this.#options
     const nowMs = clock.nowMs()
     const removable = this.#trimmed()
     const stillOpen = this.#stillOpen.owners()
@@ -385,11 +399,10 @@ export class Trimmer extends Job {
           seen.push({ number, atMs: nowMs })
         }
         for (const { segment } of stillOpen.filter(record => record.stream === stream)) {
-          const owner = shards.owner(segment)
-          // it has missed its seal, and no other shard is left to send it
-          if (owner != null && owner.certificate == null) {
-            await shards.retire(owner)
-            removable.push(owner.record)
+          await this.retire(segment)
+          const record = sealedSegments.record(segment)
+          if (record != null) {
+            removable.push(record)
           }
         }
         const own = removable.filter(record => record.stream === stream)

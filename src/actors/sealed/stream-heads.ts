@@ -194,7 +194,7 @@ export class StreamHeads {
    */
   async confirm (stream: StreamId): Promise<boolean> {
     const { clock, log } = this.#options
-    if (this.#isInformed(stream)) {
+    if (this.isInformed(stream)) {
       return true
     }
     const confirmation = this.#confirmations.get(stream) ?? new SingleFlight(async () => {
@@ -237,7 +237,7 @@ export class StreamHeads {
   }
 
   /** Returns true if this node has nothing of a stream, or can't have missed a trim of it. */
-  #isInformed (stream: StreamId): boolean {
+  isInformed (stream: StreamId): boolean {
     const { segments, shards, claims } = this.#options
     if (!segments.has(stream) || this.isLocked(stream)) {
       return true

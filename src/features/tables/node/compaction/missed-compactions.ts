@@ -1,7 +1,7 @@
 /**
  * An erasure can't name the earlier values that a compaction has dropped, so each node deletes its compacted segments
- * instead. But a node from which a stream has moved away may not know of the compaction. It must ask before it states
- * that the data is gone.
+ * instead. But a node that was away, or from which a stream has moved, may not know of the compaction. It must ask
+ * before it states that the data is gone.
  */
 import { forgetPurged } from '../../../../actors/runtime/forget-purged.js'
 import { inParallel } from '../../../../base/in-parallel.js'
@@ -39,9 +39,10 @@ export class MissedCompactions {
 
   #mustAsk (stream: StreamId, due: Height): boolean {
     const { heads, sealedSegments, shards } = this.#options
-    const isInformed = shards.takesPart(stream) || heads.isLocked(stream) || (this.#askedAt.get(stream) ?? 0) > due
+    const isInformed = heads.isInformed(stream) || (this.#askedAt.get(stream) ?? 0) > due
+    const hasData = sealedSegments.held.of(stream).length > 0 || shards.ownersOf(stream).length > 0
 
-    return !isInformed && sealedSegments.held.of(stream).length > 0
+    return hasData && !isInformed
   }
 
   /** Never rejects. After a failed lookup, the next call of `left` asks again. */

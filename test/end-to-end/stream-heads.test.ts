@@ -205,6 +205,25 @@ describe('the head of a stream, in a cluster that loses all gossip', () => {
     expect(await heads.confirm(orders.id)).to.equal(false)
   })
 
+  it("isn't confirmed by an outdated shard alone, after the other shards have left the cluster", async () => {
+    await start([0, 1, 2])
+    await cluster.stopNode(0)
+    for (const index of [0, 1, 2]) {
+      await client.cluster.drain(peerOf(index))
+      await cluster.sleep(10_000)
+    }
+    await client.cluster.remove(peerOf(1))
+    await client.cluster.remove(peerOf(2))
+    await orders.trim({ before: 'end' })
+    await cluster.startNode(0)
+    const { claims, heads } = runtimeOf(0)
+    claims.receive = () => {} // The catalog arrives before the first heartbeats.
+    await cluster.sleep(2_000)
+
+    expect(shardsOn(0)).to.deep.equal([0, 1, 2])
+    expect(await heads.confirm(orders.id)).to.equal(false)
+  })
+
   it('ignores a lock that a recovery has replaced', async () => {
     await start([0])
     await moveFrom(0)

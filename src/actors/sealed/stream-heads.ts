@@ -267,8 +267,8 @@ export class StreamHeads {
     const { self, peers, sealHistory: { walk } } = this.#options
     const members = peers.cells().map(({ peerId }) => peerId)
     const shards = descriptor.shards.map(({ peerId }) => peerId).filter(peer => members.includes(peer))
-    if (shards.length === 0) {
-      // The stream may have moved to any node.
+    if (descriptor.shards.length - shards.length >= majority(descriptor.shards.length)) {
+      // The shards that have left may have sealed the segment alone, and the stream may have moved to any node.
       return members.every(peer => this.#isHeard(peer)) ? [] : undefined
     }
     const asked = shards.filter(peer => peer !== self && peers.isUp(peer))

@@ -134,9 +134,9 @@ export class CopyCensus {
    */
   #isUnrestored (stream: StreamId): boolean {
     const { catalog, heads } = this.#options
-    const isLocked = catalog.isLockOrdered(stream) || heads.isLocked(stream)
+    const mayBeRestored = heads.isLocked(stream) || (catalog.isLockOrdered(stream) && catalog.whyGone(stream) == null)
 
-    return catalog.predatesRestore(stream) && (!isLocked || catalog.whyGone(stream) != null)
+    return catalog.predatesRestore(stream) && !mayBeRestored
   }
 
   #cellsOf (node: string): string[] {

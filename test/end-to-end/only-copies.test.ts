@@ -1,13 +1,14 @@
 /** A node that is down isn't removed without `acceptLoss` while it has the only copy of something. */
 import { expect } from 'chai'
-import { backup, restore } from '../../src/features/backup/index.js'
 import { idToHash, signCommand } from '../../src/chain/index.js'
 import { readTicket } from '../../src/client/admin/ticket.js'
 import { isPlacedOn } from '../../src/placement/holders.js'
 import { peerIdOf } from '../../src/transport/keys.js'
-import { mountStore } from '../cluster/memory-directory.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
+import { collect } from '../cluster/keyed-records.js'
+import { restoredCluster } from '../cluster/restored-cluster.js'
 import { VirtualCluster } from '../cluster/virtual-cluster.js'
+import type { Signer } from '../../src/chain/index.js'
 import type { Client, Stream } from '../../src/api/surface.js'
 import type { VirtualOptions } from '../cluster/virtual-cluster.js'
 
@@ -38,22 +39,15 @@ describe('the removal of a dead node with the only copy of a stream', () => {
     return `node-${index + 1}`
   }
 
-  it('is refused if the stream is locked, and was restored from a backup', async () => {
-    const location = '/virtual/backup'
-    const store = cluster.world.bucket.newMemory()
-    const unmount = mountStore(location, store)
-    try {
-      await (await client.openStream('orders')).lock()
-      await backup(client, location)
-      cluster = await cluster.replace(store, { gossipLoss: 1 })
-      client = await cluster.operator()
-      await restore(client, location)
-    } finally {
-      unmount()
-    }
+  it('is refused if the stream is locked and restored from a backup, even after the stream is removed', async () => {
+    await (await client.openStream('orders')).lock()
+    cluster = await restoredCluster(cluster, { gossipLoss: 1 })
+    client = await cluster.operator()
 
-    const removal = client.cluster.remove(await killHolder(), { force: true })
-    expect(await failureOf(removal)).to.have.property('name', 'NodeLossError')
+    const node = await killHolder()
+    expect(await failureOf(client.cluster.remove(node, { force: true }))).to.have.property('name', 'NodeLossError')
+    await client.removeStream('orders', { graceMs: 60_000 })
+    expect(await failureOf(client.cluster.remove(node, { force: true }))).to.have.property('name', 'NodeLossError')
   })
 
   it("isn't completed by a takeover, although no other node knows where the stream has moved", async () => {
@@ -166,6 +160,54 @@ describe('a node with the only copy of a stream', () => {
     expect(needed.findLast(({ name }) => name === 'orders')).to.include({ copies: 0, wanted: 1, isLost: true })
   })
 
+  it("isn't removed by force together with the node that has the other copy", async () => {
+    await start(5, {})
+    const orders = await client.createStream('orders', { replication: 2 })
+    await assign(orders, [3, 4])
+    await orders.append('only there')
+    await orders.lock()
+    await cluster.sleep(3_000)
+
+    await Promise.allSettled([3, 4].map(async index => await client.cluster.remove(peerOf(index), { force: true })))
+
+    const nodes = await client.cluster.nodes()
+    expect(nodes.map(({ draining }) => draining)).to.deep.equal(Array(4).fill(undefined))
+    const blocks = await collect(orders.stream({ follow: false }))
+    expect(blocks.map(block => block.text())).to.deep.equal(['only there'])
+  })
+
+  /** Returns the command with which a new node joins. */
+  async function admissionBy (signer: Signer): Promise<Uint8Array> {
+    const { clock } = cluster.time
+    const place = { peerId: peerIdOf(cluster.newKey()), name: '', zone: '', addresses: [] }
+
+    return await signCommand(
+      { nodeAdmitted: { ...place, incarnation: new Uint8Array(16) } },
+      { cluster: cluster.file.cluster, signer, nonce: clock.randomHex(16), issuedAt: clock.nowMicros() }
+    )
+  }
+
+  it("isn't replaced while it runs again, even if it can't void the ticket", async () => {
+    await start(4, {})
+    cluster.killNode(3)
+    await cluster.sleep(3_000)
+    const { signer } = readTicket(await client.cluster.replace(peerOf(3)))
+    await cluster.startNode(3)
+    cluster.world.machines[3]!.life!.core!.runtime.catalogStream.submit = async () => {
+      throw new Error('A node of Catenary 0.3 submits nothing')
+    }
+    await cluster.sleep(3_000)
+
+    const { admin } = cluster.world.machines[0]!.life!.core!.runtime.services
+    const admission = await admissionBy(signer)
+    const admit = async (): Promise<unknown> => await cluster.time.within('a join', admin.command(admission, peerOf(0)))
+    expect(await failureOf(admit())).to.have.property('name', 'BusyError')
+
+    await client.cluster.drain(peerOf(3))
+    await admit()
+    expect((await client.cluster.nodes()).map(({ peerId }) => peerId)).not.to.include(peerOf(3))
+  })
+
   it("isn't replaced by a ticket from before its return", async () => {
     await start(4, {})
     cluster.killNode(3)
@@ -179,12 +221,7 @@ describe('a node with the only copy of a stream', () => {
     await cluster.stopNode(3)
 
     const { catalogStream, clock } = cluster.world.machines[0]!.life!.core!.runtime
-    const place = { peerId: peerIdOf(cluster.newKey()), name: '', zone: '', addresses: [] }
-    const admission = await signCommand(
-      { nodeAdmitted: { ...place, incarnation: new Uint8Array(16) } },
-      { cluster: cluster.file.cluster, signer, nonce: clock.randomHex(16), issuedAt: clock.nowMicros() }
-    )
-    await catalogStream.append(admission, clock.timeout(5_000))
+    await catalogStream.append(await admissionBy(signer), clock.timeout(5_000))
     await cluster.sleep(1_000)
     expect((await client.cluster.nodes()).map(({ peerId }) => peerId)).to.have.members([0, 1, 2, 3].map(peerOf))
   })

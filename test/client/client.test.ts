@@ -683,9 +683,11 @@ describe('a client', () => {
     })
 
     it('with a new writer after one has failed', async () => {
-      all.cluster.node(0).appendErrors.push(new DeadlineError('x'), new StreamLockedError(all.stream.id))
+      const cause = new StreamLockedError(all.stream.id)
+      all.cluster.node(0).appendErrors.push(new DeadlineError('x'), cause)
 
-      expect(await rejection(all.stream.append(Buffer.from('lost')))).to.be.instanceOf(StreamLockedError)
+      const failure = await rejection(all.stream.append(Buffer.from('lost')))
+      expect(failure).to.be.instanceOf(DeadlineError).that.includes({ cause })
       await appendNumbers(all.stream, 0, 1)
       expect(written()).to.deep.equal(numbers(0, 1))
     })

@@ -34,15 +34,18 @@ import {
   QuotaError,
   RepeatedIdsError,
   SequenceGapError,
+  StreamLockedError,
   StreamNotFoundError,
+  StreamRemovedError,
   TailMismatchError,
+  TooLargeError,
   UpgradeNeededError
 } from '../../base/errors.js'
 import { DELAY_MS_MAX } from '../../base/clock.js'
 import { isInvalidData, reportInvalidData } from '../read/invalid-data.js'
 import { AckVerifier } from './ack-verifier.js'
 import { AckedFrame } from './acked-frame.js'
-import { Attempts, isRetryableForKnownStream } from '../routing/attempts.js'
+import { Attempts, isRetryable, isRetryableForKnownStream } from '../routing/attempts.js'
 import { ResponseTimeout } from '../routing/response-timeout.js'
 import { SlowTransfers, TransferAwareClock } from '../../base/slow-transfers.js'
 import { formatCount } from '../../base/format-count.js'
@@ -148,6 +151,8 @@ interface Entry extends QueuedAppend, PendingAppend {
    * went. A master that has forgotten the producer searches the stream for the producer from this height on.
    */
   mayBeFrom?: Height
+  /** true if a request has ended without an answer, or with an error that leaves its outcome unknown */
+  isInDoubt: boolean
   /** true if the next request has to introduce the producer to a master that has forgotten it */
   introduces: boolean
   /** with `ack: 'all'` and a proof: the shards whose signatures a receipt lacks */
@@ -190,6 +195,8 @@ const REFUSALS = [
 ]
 /** errors with which a master refuses a frame because of one of its records or conditions */
 const OF_CONTENT = [InvalidArgumentError, MalformedRecordError, NotAllowedError, UpgradeNeededError]
+/** errors that a node returns before it checks whether a frame is a repeat, so they don't cover earlier requests */
+const OF_ONE_REQUEST = [...OF_CONTENT, QuotaError, StreamLockedError, StreamRemovedError, TooLargeError]
 /** errors with which the master may reject a frame only because an earlier frame wasn't written completely */
 const OUT_OF_ORDER = [PartitionsChangedError, ProducerForgottenError, SequenceGapError]
 
@@ -253,6 +260,7 @@ export class AppendQueue {
       acked: promise,
       leftMs: () => deadlineAt - clock.nowMs(),
       mayBeWritten: false,
+      isInDoubt: false,
       introduces: false,
       settled: false,
       resolve,
@@ -348,8 +356,22 @@ export class AppendQueue {
       }
     }).catch((err: Error) => {
       this.#connecting = false
-      this.fail(err)
+      this.#giveUp(err)
     })
+  }
+
+  /**
+   * Ends the queue because of a node's error. Callers take a refusal to mean that nothing was written, so it becomes a
+   * `DeadlineError` if an earlier request may have written a frame.
+   */
+  #giveUp (cause: Error): void {
+    const isInDoubt = this.#entries.some(({ settled, isInDoubt }) => !settled && isInDoubt)
+    if (isInDoubt && OF_ONE_REQUEST.some(refusal => cause instanceof refusal)) {
+      const message = 'not acknowledged, but it may have been written before its repeat was refused'
+      this.fail(new DeadlineError(`${message}: ${cause.message}`, { cause }))
+    } else {
+      this.fail(cause)
+    }
   }
 
   /** Opens a session to the master, and retries until the oldest frame's deadline; undefined if no frame is left. */
@@ -390,8 +412,8 @@ export class AppendQueue {
     }
 
     const { stream, metadata } = this.#context
-    // These errors are thrown as they are, instead of a `DeadlineError`, because they prove that the frames weren't
-    // written.
+    // These errors are thrown as they are, instead of a `DeadlineError`, because they prove that the last request has
+    // written nothing.
     if (cause instanceof QuotaError || (cause instanceof StreamNotFoundError && oldest.attempts === 0)) {
       throw cause
     }
@@ -597,6 +619,7 @@ export class AppendQueue {
     if (entry.mayBeWritten && !(err instanceof BusyError)) {
       entry.mayBeFrom ??= link.master.baseHeight
     }
+    entry.isInDoubt ||= leavesDoubt(err)
     // Once a frame has to be sent again, the master rejects the frames after it as out of order. These errors are
     // ignored, because those frames are sent again too.
     if (
@@ -621,7 +644,7 @@ export class AppendQueue {
         this.#onTrouble(link, err)
         return
       } else {
-        this.fail(err as Error)
+        this.#giveUp(err as Error)
       }
     }
     this.#afterAnswer(link)
@@ -755,6 +778,7 @@ export class AppendQueue {
     for (const entry of this.#entries) {
       if (!entry.settled && entry.attempts > 0) {
         entry.mayBeWritten = true
+        entry.isInDoubt = true
         entry.mayBeFrom ??= link.master.baseHeight
         entry.frame = new Frame(new Uint8Array(entry.frame.bytes))
       }
@@ -764,6 +788,13 @@ export class AppendQueue {
     })
     this.#afterAnswer(link)
   }
+}
+
+/** Returns true if a request that has failed with this error is sent again, although it may have been written. */
+function leavesDoubt (err: unknown): boolean {
+  const isRefusal = err instanceof BusyError || REFUSALS.some(refusal => err instanceof refusal)
+
+  return err instanceof MasterReplacedError || (isRetryable(err) && !isRefusal)
 }
 
 /**

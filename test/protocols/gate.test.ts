@@ -219,6 +219,7 @@ describe('the gate', () => {
   it("describes a browser's WebSocket that fails, although its error is only an event", async () => {
     const { libp2p, where } = await world.node()
     const dialProtocol = (): never => {
+      // eslint-disable-next-line @typescript-eslint/only-throw-error -- The transport does that.
       throw new Event('error')
     }
     const network = new Libp2pNetwork({ dialProtocol, peerStore: libp2p.peerStore, getConnections: () => [] })

@@ -174,8 +174,9 @@ export class Rates {
     }
     const peer = typeof client === 'string' ? client : client.peer
     const rules = this.#options.rules()
+    const isNode = rules.nodes?.has(peer) === true
     // the survivors of a compacted stream are read from its companion. Nodes read these for their own work, too
-    const stream = right === 'read' && rules.nodes?.has(peer) !== true ? this.#governingOf(used) : used
+    const stream = right === 'read' && !isNode ? this.#governingOf(used) : used
     const name = grantedNameOf(rules, stream)
     if (name == null) {
       return []
@@ -188,7 +189,7 @@ export class Rates {
     if (known != null) {
       return known
     }
-    const shares = [...this.#findShares(payer, right, name), ...this.#clientShares(client, right)]
+    const shares = [...this.#findShares(payer, right, name, isNode), ...this.#clientShares(client, right)]
     this.#shares.set(key, shares)
 
     return shares
@@ -201,15 +202,15 @@ export class Rates {
     return governing
   }
 
-  #findShares (payer: string, right: RatedRight, name: string): Share[] {
+  /** @param isNode - true if a node reads or appends. It is false for a client whose payer is a node */
+  #findShares (payer: string, right: RatedRight, name: string, isNode: boolean): Share[] {
     const rules = this.#options.rules()
     const { clock } = this.#options
-    // A rate for everyone is meant for clients. Nodes need the stream to compact it, and to search it for other nodes.
-    const isNode = rules.nodes?.has(payer) === true
 
     return (['bytesPerSecond', 'blocksPerSecond'] as const).filter(measure => MEASURED[measure].rights.includes(right))
       .flatMap(measure => {
         const bounds = boundsOf(rules, payer, right, name, measure, clock.nowMicros())
+        // A rate for everyone is meant for clients. Nodes need the stream to compact it, and to search it for others.
         if (bounds.length === 0 || (isNode && bounds.some(({ subject }) => subject === ALL))) {
           return []
         }

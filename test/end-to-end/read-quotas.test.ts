@@ -76,6 +76,19 @@ describe('a quota for reads', () => {
     }
   })
 
+  it("limits the clients of a stream that a node's key has created, if its admin grants it to everyone", async () => {
+    await operator.access.grant({ subject: '@nodes', rights: ['create'], streams: 'of-node' })
+    const admin = await cluster.connect()
+    await cluster.node(0).client().createStream('of-node', { keyIndex: true, replication: 1, admins: [admin.peerId] })
+    await (await operator.openStream('of-node')).table().put('a', LARGE)
+    await admin.access.grant({ subject: '*', rights: ['read'], streams: 'of-node', quota })
+    const reader = await cluster.connect(undefined, { deadlineMs: 3_000 })
+    const table = (await reader.openStream('of-node')).table()
+    await table.get('a')
+
+    expect(await failureOf(table.get('a'))).to.include({ name: 'QuotaError', subject: '*' })
+  })
+
   it("doesn't hold up the nodes' own work if everyone has it, and still limits clients", async () => {
     const stream = await operator.createStream('public', { compact: true })
     for (const key of 'abca') {

@@ -4,6 +4,7 @@ import { matches, RecordTerms } from '../../../chain/records/selector.js'
 import { RESERVED_BYTES_PER_PEER } from '../../logins/server/request-memory.js'
 import { reserveMemory } from '../server/waits.js'
 import { PAGE_BYTES, weightOf } from './page.js'
+import { checkNotInGap } from './partition-end.js'
 import type { Clock } from '../../../base/clock.js'
 import type { Height } from '../../../chain/index.js'
 import type { Selector } from '../../../chain/records/selector.js'
@@ -82,6 +83,8 @@ export class PageReader {
   /**
    * Yields new records as they arrive, until the partition is locked or `waiting` aborts. A delivery may have no
    * records, if none of the new ones is selected.
+   *
+   * @throws {LostBlocksError} if a recovery has lost records that the reader has got
    */
   async *follow (from: Height, waiting: AbortSignal): AsyncGenerator<Delivery> {
     const { followers, partition } = this.#options
@@ -129,8 +132,11 @@ export class PageReader {
 
   /** Yields what the follower has read beyond a position, and returns the position after that. */
   async *#catchUpWith (follower: PartitionFollower, position: Height): AsyncGenerator<Delivery, Height> {
+    const { partition, signal } = this.#options
     const { end } = follower
     const pages = follower.pagesFrom(position)
+    // The follower only notices a recovery that has lost its own records, and a reader may have got earlier ones.
+    await checkNotInGap(partition, position, end, signal)
     if (pages == null) {
       yield* this.upTo(position, { height: end, isClosed: false })
     } else {

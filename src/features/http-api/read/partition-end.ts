@@ -67,7 +67,17 @@ export async function checkOffset (
   if (height > end.blocksEnd) {
     throw new HttpError(410, 'The offset is beyond the end of the stream. Begin again with the offset -1')
   }
-  const lost = await recoveryBeforeOffset(partition, height, end, signal)
+  await checkNotInGap(partition, height, end.blocksEnd, signal)
+}
+
+/** @throws {LostBlocksError} if a recovery below the height `end` has lost the record before an offset's height */
+export async function checkNotInGap (
+  partition: Partition,
+  height: Height,
+  end: Height,
+  signal: AbortSignal
+): Promise<void> {
+  const lost = await recoveryBeforeOffset(partition, height, { blocksEnd: end }, signal)
   if (lost != null) {
     throw new LostBlocksError(lost.stream, lost.id, lost.cut, lost.resumeAt)
   }
@@ -77,7 +87,7 @@ export async function checkOffset (
 export async function recoveryBeforeOffset (
   partition: Partition,
   height: Height,
-  { blocksEnd }: PartitionEnd,
+  { blocksEnd }: Pick<PartitionEnd, 'blocksEnd'>,
   signal?: AbortSignal
 ): Promise<Recovery | undefined> {
   if (blocksEnd - height < WITHOUT_GAP_BLOCKS) {

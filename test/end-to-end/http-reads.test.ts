@@ -455,10 +455,13 @@ describe('reads over HTTP', () => {
       const medium = `"${'x'.repeat(1_000)}"`
       succeeded(await user.post(`${path}?header=catenary-count=2`, '1', { 'idempotency-key': 'a' }))
       await stream.append({ value: '2' })
-      succeeded(await user.post(path, `[${large},${large},${medium}]`, { 'idempotency-key': 'b' }))
-      await stream.append({ value: '2' })
       const byCount = await statusesOf('a', ['[1,2]', '[1,3]'])
-      const byPart = await statusesOf('b/3', [`[${medium},2,${large}]`, `[${medium},3,${large}]`])
+      const byPart = []
+      for (const guess of [2, 3]) {
+        succeeded(await user.post(path, `[${large},${large},${medium}]`, { 'idempotency-key': `b${guess}` }))
+        await stream.append({ value: '2' })
+        byPart.push(...await statusesOf(`b${guess}/3`, [`[${medium},${guess},${large}]`]))
+      }
 
       expect([byCount, byPart]).to.deep.equal([[204, 204], [204, 204]])
     })
@@ -528,6 +531,23 @@ describe('reads over HTTP', () => {
 
       // The quota allows one second's bytes in advance.
       expect(cluster.now() - beganMs).to.be.closeTo(16_000, 500)
+    })
+
+    it('count a rate for everyone once, whether or not their node is the master', async () => {
+      const [stream, path] = await create()
+      const grant = { subject: '*', streams: stream.name }
+      await operator.access.grant({ ...grant, rights: ['append'], quota: { bytesPerSecond: 10_000 } })
+      const seconds = []
+      for (const node of [0, 1, 2]) {
+        const beganMs = cluster.now()
+        for (let count = 0; count < 3; count++) {
+          succeeded(await HttpClient.of(cluster, node).post(path, `"${'x'.repeat(50_000)}"`))
+        }
+        seconds.push(Math.round((cluster.now() - beganMs) / 1000))
+      }
+      await operator.access.revoke(grant)
+
+      expect(seconds).to.deep.equal([9, 9, 9])
     })
 
     it('name the grant that the nodes lack, and create nothing without it', async () => {

@@ -275,6 +275,42 @@ describe('writes over HTTP', () => {
       expect([(await http.post(`records/${stream.name}`, body)).status, await textsOf(stream)]).to.deep.equal([413, []])
     })
 
+    it('are written once if a repeat is cut into other parts, however far the first attempt has come', async () => {
+      const body = numbers(400)
+      const [model, modelPath] = await create(SMALL)
+      await http.post(modelPath, body, withKey('a'))
+      const all = envelopesIn(await http.get(`records/${model.name}`))
+      const firstPart = all.slice(0, all.findIndex(({ headers }) => headers.some(([, value]) => value === 'a/2')))
+      const changes = [[8192, ''], [4096, '?header=attempt=2']] as const
+      for (const isComplete of [false, true]) {
+        for (const [frameBytesMax, query] of changes) {
+          const [stream, path] = await create(SMALL)
+          if (isComplete) {
+            succeeded(await http.post(path, body, withKey('a')))
+          } else {
+            succeeded(await http.post(`records/${stream.name}`, JSON.stringify(firstPart)))
+          }
+          await stream.alter({ frameBytesMax })
+          const { status, offset, headers } = await http.post(path + query, body, withKey('a'))
+          const read = await http.get(path)
+
+          expect([status, headers['catenary-repeated'] != null, offset, read.text], `${frameBytesMax} ${isComplete}`)
+            .to.deep.equal([204, isComplete, read.offset, body])
+        }
+      }
+    })
+
+    it('are recognized if they had one part, and their repeat needs several', async () => {
+      const [, path] = await create(SMALL)
+      const withHeader = `${path}?header=attempt=second`
+      const first = await http.post(path, numbers(150), withKey('a'))
+      const again = await http.post(withHeader, numbers(150), withKey('a'))
+      const other = await http.post(withHeader, numbers(150).replace('149', '0'), withKey('a'))
+
+      expect([again.headers['catenary-token'], other.status, (await http.get(path)).text])
+        .to.deep.equal([first.headers['catenary-token'], 422, numbers(150)])
+    })
+
     it('share their ids with the library, in both directions', async () => {
       const [stream, path] = await create()
       await stream.append([{ value: '1' }, { value: '2' }], { id: 'é' })

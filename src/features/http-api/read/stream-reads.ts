@@ -186,7 +186,7 @@ async function demandUntrimmed (partition: Partition, token: string, signal: Abo
   try {
     await partition.fetch(token, { signal })
   } catch (err) {
-    // A read may begin at a record that is erased or compacted. `heightOf` reports a token that is invalid or unknown.
+    // A read may begin at an erased record. `heightOf` reports a token that is invalid, unknown, lost or compacted.
     if (err instanceof TrimmedError || statusOf(err) >= 500) {
       throw err
     }

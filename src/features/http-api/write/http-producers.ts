@@ -28,7 +28,7 @@ import type { Partition } from '../../../client/partition.js'
 import type { Producer } from '../../../client/write/sequence-writer.js'
 import type { ResponseHeaders } from '../problem.js'
 import type { Written } from './list-appends.js'
-import type { Batch } from './request-records.js'
+import type { Batch } from './batch.js'
 import type { ProducerHeaders } from './write-headers.js'
 
 const SLOT = RECORDS_MAX

@@ -4,13 +4,13 @@ import { bytesEqual, decodeRecord, FRAME_BYTES_MAX, ID_HEADER, toHex } from '../
 import { partitionOfKey } from '../../../chain/records/partitioner.js'
 import { ANY_HORIZON } from '../../../client/read/stream-reads.js'
 import { HttpError } from '../problem.js'
-import { COUNT_HEADER } from './request-records.js'
+import { COUNT_HEADER } from './batch.js'
 import type { Height, StreamId, StreamRecord } from '../../../chain/index.js'
 import type { CoreStream, StreamAppendOptions } from '../../../client/core-stream.js'
 import type { Partition } from '../../../client/partition.js'
 import type { StreamBlock } from '../../../client/read/block.js'
 import type { ListAppendResult } from '../../../client/write/acked-frame.js'
-import type { Batch } from './request-records.js'
+import type { Batch } from './batch.js'
 
 /** Where a request's last record is. */
 export interface Written {
@@ -43,24 +43,22 @@ export async function appendLists (
   const { parts } = stream
   let partition = partitionForKeyless(stream, batches)
   let written: Written | undefined
-  for (const batch of batches) {
+  for (let batch = batches[0]; batch != null; batch = batch.next()) {
     const hasKey = batch.records.some(({ key }) => key != null)
     const result = await appendForClient(stream, batch, { ...condition, partition: hasKey ? undefined : partition })
     const target = parts.at(result.partition - parts.base)
     const isRepeat = result.repeated === true
-    let token = result.tokens[batch.blocks.length - 1]
+    let stored: readonly StreamBlock[] = []
     if (isRepeat) {
-      const stored = await storedAt(target, result.height, batch.blocks.length)
+      const earlier = await earlierAttempt(target, result.height, batch)
+      batch = earlier.batch
+      stored = earlier.stored
       checkRepeat(batch, result.height, stored, mayRead)
-      token ??= stored.find(({ height }) => height === result.height + batch.blocks.length - 1)?.token
     }
+    const end = result.height + batch.blocks.length
+    const token = result.tokens[batch.blocks.length - 1] ?? stored.find(({ height }) => height === end - 1)?.token
     partition = result.partition
-    written = {
-      partition: target.id,
-      end: result.height + batch.blocks.length,
-      token,
-      isRepeat: isRepeat && written?.isRepeat !== false
-    }
+    written = { partition: target.id, end, token, isRepeat: isRepeat && written?.isRepeat !== false }
   }
 
   return written!
@@ -110,6 +108,18 @@ function partitionForKeyless ({ parts }: CoreStream, batches: readonly Batch[]):
     : batches.flatMap(({ records }) => records).find(({ key }) => key != null)?.key
 
   return key && partitionOfKey(key, parts.count)
+}
+
+/** Returns a repeated batch as the earlier attempt has cut it, and the records that are stored at its heights. */
+async function earlierAttempt (
+  partition: Partition,
+  from: Height,
+  repeated: Batch
+): Promise<{ readonly batch: Batch, readonly stored: readonly StreamBlock[] }> {
+  const stored = await storedAt(partition, from, repeated.blocks.length)
+  const batch = stored[0]?.height === from ? repeated.cutLike(decodeRecord(stored[0].data)) : repeated
+
+  return { batch, stored: batch === repeated ? stored : await storedAt(partition, from, batch.blocks.length) }
 }
 
 /** Returns the records at some heights, as far as they aren't erased, compacted or trimmed. */

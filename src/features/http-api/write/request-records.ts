@@ -4,7 +4,7 @@
  */
 import { InvalidArgumentError, MalformedRecordError, TooLargeError } from '../../../base/errors.js'
 import { shown } from '../../../base/options.js'
-import { encodeRecord, FRAME_BLOCKS_MAX, FRAME_HEADER_BYTES, frameBytesMax, ID_HEADER } from '../../../chain/index.js'
+import { encodeRecord, ID_HEADER } from '../../../chain/index.js'
 import { JSON_TYPE } from '../../../chain/records/media-type.js'
 import { partitionOfKey } from '../../../chain/records/partitioner.js'
 import { checkRecordKey, recordRulesOf } from '../../../chain/records/record-frame.js'
@@ -18,31 +18,18 @@ import { mediaTypeOf } from '../format/body-format.js'
 import { decodeEnvelope } from '../format/envelope.js'
 import { isArray, isJson, partsOf } from '../format/json-parts.js'
 import { HttpError } from '../problem.js'
-import type { RecordHeader, Settings, StreamRecord } from '../../../chain/index.js'
+import { cutIntoBatches, idBytesOf } from './batch.js'
+import type { Settings, StreamRecord } from '../../../chain/index.js'
 import type { Admission } from '../../../protocols/wire/admission.js'
 import type { Call } from '../call.js'
+import type { Batch } from './batch.js'
 import type { WriteHeaders } from './write-headers.js'
 
 /** the maximum number of records in a request */
 export const RECORDS_MAX = 131_072
-/**
- * The header with the number of records of a request that has several, and an `Idempotency-Key`. The id only belongs to
- * the first record, so a repeat needs the number to be compared with all of them.
- */
-export const COUNT_HEADER = 'catenary-count'
-/** the most bytes that an id and a count add to a record, besides the id itself */
-const ID_OVERHEAD_BYTES = 48
 /** After so many bytes of blocks, a request lets other clients have their turns. */
 const SLICE_BYTES = 64 * 1024
-/** A frame's length is a multiple of this many bytes. */
-const FRAME_ALIGNMENT = 8
 const UTF8_CONTINUATIONS_MAX = 3
-
-/** Records that fit into one frame, and so are written together or not at all. */
-export interface Batch {
-  readonly records: StreamRecord[]
-  readonly blocks: Uint8Array[]
-}
 
 export interface RecordsRequest {
   readonly call: Call
@@ -105,7 +92,7 @@ function* recordsIn (request: RecordsRequest): Generator<StreamRecord, void, und
 /** Cuts a body of any other type than JSON into records. A compaction would only keep the last one. */
 function* piecesOf (request: RecordsRequest, common: Omit<StreamRecord, 'value'>): Generator<StreamRecord> {
   const { body, settings, headers } = request
-  const overhead = settings.content === 'records' ? encodeRecord(common).length + idBytesOf(headers) : 0
+  const overhead = settings.content === 'records' ? encodeRecord(common).length + idBytesOf(headers.id) : 0
   const bytesMax = blockBytesMaxOf(settings) - overhead
   const mayCut = settings.compact == null && bytesMax > UTF8_CONTINUATIONS_MAX
   const isText = settings.mediaType?.startsWith('text/') === true
@@ -120,20 +107,18 @@ function* piecesOf (request: RecordsRequest, common: Omit<StreamRecord, 'value'>
   }
 }
 
-function idBytesOf ({ id }: WriteHeaders): number {
-  return id == null ? 0 : Buffer.byteLength(id) + ID_OVERHEAD_BYTES
-}
-
 class Batcher {
   readonly #request: RecordsRequest
-  readonly #batches: Batch[] = []
-  /** the bytes that are left in the last batch */
-  #roomBytes = 0
-  #count = 0
+  readonly #records: StreamRecord[] = []
+  readonly #blocks: Uint8Array[] = []
+  readonly #idBytes: number
+  readonly #blockBytesMax: number
   #firstKey: Uint8Array | undefined
 
   constructor (request: RecordsRequest) {
     this.#request = request
+    this.#idBytes = idBytesOf(request.headers.id)
+    this.#blockBytesMax = blockBytesMaxOf(request.settings)
   }
 
   /** Adds the next records. Returns false if none is left. */
@@ -151,60 +136,39 @@ class Batcher {
       if (!(err instanceof InvalidArgumentError || err instanceof MalformedRecordError)) {
         throw err
       }
+      const number = this.#records.length + 1
       const reason = err instanceof MalformedRecordError ? err.reason : err.message
-      throw new InvalidArgumentError(`Nothing was written, because record ${this.#count + 1} is invalid: ${reason}`)
+      throw new InvalidArgumentError(`Nothing was written, because record ${number} is invalid: ${reason}`)
     }
   }
 
   finish (): Batch[] {
     const { headers: { id }, settings } = this.#request
-    if (this.#batches.length > 1 && settings.content === 'records' && hasValidId(this.#batches[0]!.blocks[0]!)) {
+    const batches = cutIntoBatches({ records: this.#records, blocks: this.#blocks, id, settings })
+    if (batches.length > 1 && settings.content === 'records' && hasValidId(this.#blocks[0]!)) {
       throw new HttpError(
         413,
         `The header ${ID_HEADER} only covers a request that fits into one frame. Send smaller requests, or use Idempotency-Key`
       )
     }
-    if (id != null) {
-      for (const [index, { records, blocks }] of this.#batches.entries()) {
-        const headers = [...records[0]!.headers, ...this.#idHeaders(index === 0 ? id : `${id}/${index + 1}`)]
-        records[0] = { ...records[0]!, headers }
-        blocks[0] = encodeRecord(records[0])
-      }
-    }
 
-    return this.#batches
-  }
-
-  #idHeaders (id: string): RecordHeader[] {
-    const idHeader = { name: ID_HEADER, value: Buffer.from(id) }
-
-    return this.#count === 1 ? [idHeader] : [{ name: COUNT_HEADER, value: Buffer.from(`${this.#count}`) }, idHeader]
+    return batches
   }
 
   /** Returns the bytes that the record takes in a frame. */
   #add (record: StreamRecord): number {
-    const { settings, headers } = this.#request
-    if (this.#count === RECORDS_MAX) {
+    const { settings } = this.#request
+    if (this.#records.length === RECORDS_MAX) {
       throw new HttpError(413, `A request can have ${RECORDS_MAX} records. Send the others in further requests`)
     }
     const block = settings.content === 'records' ? this.#checkedRecord(record) : this.#plainBytes(record)
-    const bytes = bytesInFrame([block])
-    if (bytes > this.#roomBytes || this.#batches.at(-1)!.blocks.length === FRAME_BLOCKS_MAX) {
-      const idBytes = idBytesOf(headers)
-      if (block.length + idBytes > blockBytesMaxOf(settings)) {
-        throw new TooLargeError('A record', block.length + idBytes, blockBytesMaxOf(settings))
-      }
-      const frameBytes = frameBytesMax({ capacity: settings.segmentBytes, settings })
-      this.#roomBytes = frameBytes - frameBytes % FRAME_ALIGNMENT - FRAME_HEADER_BYTES - idBytes
-      this.#batches.push({ records: [], blocks: [] })
+    if (block.length + this.#idBytes > this.#blockBytesMax) {
+      throw new TooLargeError('A record', block.length + this.#idBytes, this.#blockBytesMax)
     }
-    const batch = this.#batches.at(-1)!
-    batch.records.push(record)
-    batch.blocks.push(block)
-    this.#roomBytes -= bytes
-    this.#count++
+    this.#records.push(record)
+    this.#blocks.push(block)
 
-    return bytes
+    return bytesInFrame([block])
   }
 
   #plainBytes ({ key, headers, value }: StreamRecord): Uint8Array {
@@ -225,7 +189,7 @@ class Batcher {
     if (record.key != null && partitions > 1) {
       this.#checkSamePartition(record.key)
     }
-    if (record.headers.length > 0 && hasValidId(block) && (this.#count > 0 || (id ?? producer) != null)) {
+    if (record.headers.length > 0 && hasValidId(block) && (this.#records.length > 0 || (id ?? producer) != null)) {
       throw new InvalidArgumentError(
         `it has the header ${ID_HEADER}. A request has one id, which is its Idempotency-Key or belongs to its first record, and a producer's request has none`
       )
@@ -249,7 +213,7 @@ class Batcher {
 
   #checkSamePartition (key: Uint8Array): void {
     const { partitions, headers: { id } } = this.#request
-    if (this.#firstKey == null && this.#count > 0 && id != null) {
+    if (this.#firstKey == null && this.#records.length > 0 && id != null) {
       throw new InvalidArgumentError(
         'it has a key, so the first record needs one too. Repeats could otherwise go elsewhere'
       )

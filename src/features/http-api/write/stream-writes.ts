@@ -34,7 +34,7 @@ import type { ResponseHeaders } from '../problem.js'
 import type { HttpRuntime } from '../runtime.js'
 import type { Streams, Target } from '../streams.js'
 import type { Written } from './list-appends.js'
-import type { Batch } from './request-records.js'
+import type { Batch } from './batch.js'
 import type { WriteHeaders } from './write-headers.js'
 
 const NONCE_BYTES = 16

@@ -109,6 +109,21 @@ describe('an erasure by header in a backup', () => {
     })
   }
 
+  it('leaves no segment that was cut off, if a kept run ends in a new segment with its number', async () => {
+    for (let count = 0; count < 24; count++) {
+      await shop.append({ key: 'ada', value: 'lost'.padEnd(7_500) })
+    }
+    await backup(client, BACKUP)
+    await restoreRun(1)
+    await write('bob', 'later')
+    const { run } = await backup(client, BACKUP)
+    await shop.alter({ segmentBytes: 128 * 1024 })
+    await backup(client, BACKUP, { keep: 2 })
+
+    expect(filesWith('lost ')).to.deep.equal([])
+    expect(await textsInRun(run)).to.deep.equal(['first', 'other', 'later'])
+  })
+
   it('fails while runs have records in partitions that a purged stream has returned without', async () => {
     const plain = await client.createStream('plain', { content: 'records' })
     await plain.append({ key: 'ada', value: 'first' })

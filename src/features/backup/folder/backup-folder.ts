@@ -3,6 +3,7 @@
  * which comes last. So an interrupted run leaves the earlier runs intact.
  */
 import { sep } from 'node:path'
+import { ArchivedSegment, unlessDamaged } from '../../archive/store/archived-segment.js'
 import { checkMarker, createMarker, sealNameOf } from '../../archive/store/layout.js'
 import { openStore } from '../../archive/store/open-store.js'
 import { writeSealPages } from '../../archive/store/seal-pages.js'
@@ -173,9 +174,9 @@ export class BackupFolder {
     const hasGaps = kept.some(({ from }, index) => from > (kept[index - 1]?.end ?? from))
     // The seals tell to which history an object belongs. After a recovery, two segments can have the same number.
     const seals = hasGaps || kept.some(({ recoveries }) => recoveries != null) ? await this.seals(id) : undefined
-    const needs = kept.map(stream => {
+    const needs = await inParallel(kept, 1, async stream => {
       const last = lastSegmentOf(stream)
-      return neededObjects(stream, files, last == null ? undefined : seals?.before(last))
+      return await neededObjects(this.store, stream, files, last == null ? undefined : seals?.before(last))
     })
 
     return [
@@ -284,11 +285,12 @@ export class BackupFolder {
  *
  * @param chain - the seals before the stream's last segment in that run, if they are known
  */
-function neededObjects (
+async function neededObjects (
+  store: ObjectStore,
   stream: BackedUpStream,
   files: StreamFiles,
   chain: readonly CertifiedSeal[] | undefined
-): (object: SegmentObject) => boolean {
+): Promise<(object: SegmentObject) => boolean> {
   const { id, genesis, firstSegment, end } = stream
   if (chain == null) {
     return ({ number }) => number >= firstSegment
@@ -298,15 +300,38 @@ function neededObjects (
   const sealed = lastHash && files.sealed(last, lastHash)
   const segment = last === 0 ? firstSegmentOf(fromBase64(genesis)) : namedBySeal(id, chain[last - 1]!.frameBytes)
   const parts = segment == null ? [] : files.beginningOf(segment, timelineOf(stream, last))
-  // An object replaces the parts when their segment is sealed. The run doesn't know that seal, so any object may be it.
+  // An object replaces the parts when their segment is sealed, and the run doesn't know that seal.
   const isSealedSince = lastHash != null && sealed == null && (parts.at(-1)?.end ?? 0) < end
+  const later = isSealedSince ? await objectsOfSegment(store, files.objectsAt(last), lastSegmentOf(stream)!) : []
 
-  return ({ number, seal }) => {
+  return object => {
+    const { number, seal } = object
     if (number < firstSegment || number > last) {
       return false
     }
-    return number < last ? seal === sealNameOf(chain[number]!.certificate.hash) : isSealedSince || seal === sealed?.seal
+    if (number < last) {
+      return seal === sealNameOf(chain[number]!.certificate.hash)
+    }
+    return seal === sealed?.seal || later.includes(object)
   }
+}
+
+/** Returns those objects with one number that may contain this segment. A damaged object counts as one of them. */
+async function objectsOfSegment (
+  store: ObjectStore,
+  objects: readonly SegmentObject[],
+  segment: SegmentId
+): Promise<readonly SegmentObject[]> {
+  if (objects.length <= 1) {
+    return objects
+  }
+  const places = await inParallel(
+    objects,
+    1,
+    async object => await unlessDamaged(ArchivedSegment.placeIn(store, object))
+  )
+
+  return objects.filter((_, index) => (places[index]?.segment ?? segment) === segment)
 }
 
 function runKeyOf (run: number): string {

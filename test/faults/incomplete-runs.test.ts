@@ -13,6 +13,7 @@ import type { VirtualOptions } from '../cluster/virtual-cluster.js'
 import type { MemoryStore } from '../features/archive/memory-store.js'
 
 const BACKUP = '/virtual/incomplete'
+const ARCHIVE = '/virtual/incomplete-archive'
 
 describe('a backup', () => {
   let cluster: VirtualCluster
@@ -27,8 +28,8 @@ describe('a backup', () => {
     unmount = mountStore(BACKUP, store)
   }
 
-  async function replaceCluster (): Promise<void> {
-    cluster = await cluster.replace(store)
+  async function replaceCluster (options: VirtualOptions = {}): Promise<void> {
+    cluster = await cluster.replace(store, options)
     client = await cluster.operator()
   }
 
@@ -288,6 +289,57 @@ describe('a backup', () => {
 
       expect((await standby.finish()).holes).to.deep.equal([])
       expect((await verifyBackup(BACKUP)).errors).to.deep.equal([])
+    })
+  })
+
+  describe('whose incomplete run ends where the archive does', () => {
+    let unmountArchive: () => void
+
+    beforeEach(async () => {
+      await start(3, { hasArchive: true })
+      unmountArchive = mountStore(ARCHIVE, cluster.world.bucket.memory)
+      await client.cluster.archive.enable()
+      const jobs = await client.createStream('jobs')
+      const results = await client.createStream('results', { replication: 1 })
+      await jobs.append('one')
+      await backup(client, BACKUP)
+      await jobs.append('two')
+      await client.cluster.archive.flush()
+      await cluster.stopNode(cluster.indexOf((await cluster.masterOf(client, results)).peerId))
+      expect(await failureOf(backup(client, BACKUP))).to.be.instanceOf(StreamUnavailableError)
+    })
+    afterEach(() => {
+      unmountArchive()
+    })
+
+    for (const choice of [{}, { run: 1 }]) {
+      it(`finishes a restore with the archive that has named ${'run' in choice ? 'its' : 'no'} run`, async () => {
+        await replaceCluster({ hasArchive: true })
+        await restore(client, BACKUP, { ...choice, archive: ARCHIVE, streams: ['jobs'] })
+        const { run, streams, skipped } = await restore(client, BACKUP, { ...choice, archive: ARCHIVE })
+
+        expect([run, streams.map(({ name }) => name), skipped]).to.deep.equal([1, ['jobs', 'results'], []])
+        expect(await textsOf('jobs')).to.deep.equal(['one', 'two'])
+      })
+    }
+
+    it('reports no success for a run if the archive continues a restore that has cut it off', async () => {
+      await replaceCluster({ hasArchive: true })
+      await restore(client, BACKUP, { run: 1 })
+      await client.cluster.archive.enable({ takeOver: true })
+      await (await client.openStream('jobs')).append('three')
+      const { run } = await backup(client, BACKUP)
+      await (await client.openStream('jobs')).append('four')
+      const later = await backup(client, BACKUP)
+      await replaceCluster({ hasArchive: true })
+      await restore(client, BACKUP, { run, archive: ARCHIVE })
+      await client.cluster.archive.flush()
+      await replaceCluster({ hasArchive: true })
+      const { moment, skipped } = await restore(client, BACKUP, { run: later.run, archive: ARCHIVE })
+
+      expect([moment, skipped.map(({ name }) => name)]).to.deep.equal([undefined, ['jobs']])
+      expect(skipped[0]!.reason).to.include(`so it doesn't get the later blocks of run ${later.run}`)
+      expect(await textsOf('jobs')).to.deep.equal(['one', 'three'])
     })
   })
 })

@@ -8,24 +8,24 @@ import { partOf } from '../../../cluster/state/catalog-state.js'
 import { members } from '../../../cluster/state/members.js'
 import { recoveries } from '../../../cluster/state/recoveries.js'
 import { namedStreams } from '../sources/catalog-replay.js'
-import { holesOf } from '../folder/manifest.js'
+import { holesOf, lastBlockOf } from '../folder/manifest.js'
 import { awaitsRestore } from './added-partitions.js'
 import { streamIn } from './runs.js'
 import type { CatalogState } from '../../../cluster/state/catalog-state.js'
 import type { Manifest } from '../folder/manifest.js'
 import type { Runs } from './runs.js'
+import type { RestoreOptions } from './types.js'
 
 /**
  * Chooses the run for streams that keep their ids.
  *
  * @param runs - with the newest run chosen
- * @param names - the streams that the caller has named
  * @throws {InvalidArgumentError} if no run has all streams, or an interrupted restore has used another run
  */
 export async function runToRecover (
   runs: Runs,
   state: CatalogState,
-  names: readonly string[] | undefined
+  { streams: names, archive }: Pick<RestoreOptions, 'streams' | 'archive'>
 ): Promise<Runs> {
   const { catalog, missing = [] } = runs.chosen
   // A restore that skips some streams ends with a run of the new nodes, which lacks those streams.
@@ -33,7 +33,7 @@ export async function runToRecover (
     namedStreams(state).some(named => missing.includes(named.name) && awaitsRestore(state, named))
   if (isOfWholeCluster) {
     const chosen = await runOfAll(runs)
-    await checkContinued(chosen, state)
+    await checkContinued(chosen, state, archive != null)
     return chosen
   }
 
@@ -91,7 +91,7 @@ function noWholeRun (run: number, missing: readonly string[]): InvalidArgumentEr
 }
 
 /** Refuses to finish a cluster's restore with another run than the one that it began with. */
-async function checkContinued (runs: Runs, state: CatalogState): Promise<void> {
+async function checkContinued (runs: Runs, state: CatalogState, hasArchive: boolean): Promise<void> {
   const { restoredAt = 0 } = partOf(state, members)
   if (runs.chosen.catalog.end > restoredAt) {
     return // The restore was finished, and the new nodes were backed up.
@@ -104,7 +104,13 @@ async function checkContinued (runs: Runs, state: CatalogState): Promise<void> {
       continue
     }
     const used = await runs.find(one => one.catalog.end <= restoredAt && streamIn(one, stream)?.end === cut)
-    if (used != null) {
+    if (used == null) {
+      continue
+    }
+    // If a later run ends with a seal, the archive may have led to the same cut. The stream's plan finds that out.
+    const endsWithSeal = lastBlockOf(streamIn(used, stream)!)?.segment !== last!.recovery.segment
+    const mayBeFromArchive = hasArchive && kindOf(name).isArchived && used.run > runs.chosen.run && endsWithSeal
+    if (!mayBeFromArchive) {
       throw new InvalidArgumentError(
         `Nothing more was restored, because an earlier restore has taken ${name} from run ${used.run}, and this one would use run ${runs.chosen.run}. Pass the --run with which the restore began`
       )

@@ -173,7 +173,7 @@ async function planStage (
         if (reason != null && (isNeeded || isRepeated)) {
           skipped.push({ name, reason })
         }
-        const whyAhead = isNeeded || isRepeated ? await whyCutLater(restoring, step) : undefined
+        const whyAhead = isNeeded || isRepeated ? await whyCutLater(restoring, step, state) : undefined
         if (whyAhead != null) {
           ahead.push({ name, reason: whyAhead })
         }
@@ -212,20 +212,32 @@ async function planStage (
  * restore of a later run doesn't bring back what an earlier restore has cut off.
  */
 function whyCutEarlier (step: Step): string | undefined {
-  const { found } = step
-  const cut = cutSinceRun(step)
-  if (found == null || cut == null || found.backedUp.end <= cut) {
+  const { found, archive } = step
+  // The archive may continue the history of a recovery that a former cluster has made after the run.
+  const cut = Math.min(cutSinceRun(step) ?? Infinity, archive?.source.recoveredAt ?? Infinity)
+  if (found == null || found.backedUp.end <= cut) {
     return undefined
   }
 
   return `an earlier restore or recovery has cut it at height ${cut}, so it doesn't get the later blocks of run ${found.manifest.run}. To get them as a copy, pass --prefix`
 }
 
-/** Returns why a stream doesn't go back to the run that the caller has named: it was restored from a later run. */
-async function whyCutLater ({ runs, options }: Restoring, step: Step): Promise<string | undefined> {
-  const { found } = step
+/** Returns why a stream doesn't go back to its run: it was restored from a later run. */
+async function whyCutLater (
+  { runs, options }: Restoring,
+  step: Step,
+  state: CatalogState
+): Promise<string | undefined> {
+  const { found, archive } = step
   const cut = cutSinceRun(step)
-  if (options.run == null || found == null || cut == null || cut <= found.backedUp.end) {
+  const isOfWholeCluster = runs.chosen.catalog.end <= (partOf(state, members).restoredAt ?? 0)
+  // Without a named run, `runToRecover` has already checked the cuts, except those that may be from the archive.
+  const isUnchecked = options.run != null || (archive != null && isOfWholeCluster)
+  if (!isUnchecked || found == null || cut == null || cut <= found.backedUp.end) {
+    return undefined
+  }
+  // The archive continues the stream beyond its run, and may end at the same height as a later run.
+  if (archive?.source.hasSegmentEndingAt(cut) === true) {
     return undefined
   }
   const used = await runs.find(one => streamIn(one, found.backedUp.id)?.end === cut)

@@ -122,7 +122,7 @@ export async function restore (
     await checkNotOvertaken({ ...restoring, runs: opened })
   }
   const state = await currentCatalog(client, cluster, signal)
-  const runs = chosen == null ? await runToRecover(opened, state, options.streams) : opened
+  const runs = chosen == null ? await runToRecover(opened, state, options) : opened
   const known = await describeRun(runs, opened.chosen)
 
   return withTrueMoment(await restoreInPlace({ ...restoring, runs }, state, known, directory))

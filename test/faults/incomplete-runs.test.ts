@@ -9,6 +9,7 @@ import { runCommand } from '../cluster/run-command.js'
 import { RunningStandby } from '../cluster/running-standby.js'
 import { VirtualCluster } from '../cluster/virtual-cluster.js'
 import type { Client, Stream } from '../../src/api/surface.js'
+import type { RestoreOptions } from '../../src/features/backup/index.js'
 import type { VirtualOptions } from '../cluster/virtual-cluster.js'
 import type { MemoryStore } from '../features/archive/memory-store.js'
 
@@ -340,6 +341,59 @@ describe('a backup', () => {
       expect([moment, skipped.map(({ name }) => name)]).to.deep.equal([undefined, ['jobs']])
       expect(skipped[0]!.reason).to.include(`so it doesn't get the later blocks of run ${later.run}`)
       expect(await textsOf('jobs')).to.deep.equal(['one', 'three'])
+    })
+  })
+
+  describe("whose catalog lists other recoveries than a stream's chain has", () => {
+    let unmountArchive: () => void
+
+    async function appendSealed (text: string): Promise<void> {
+      await (await client.openStream('jobs')).append(text)
+      await client.cluster.archive.flush()
+    }
+
+    async function restoreAgain (options: RestoreOptions): Promise<void> {
+      await replaceCluster({ hasArchive: true })
+      expect(await restore(client, BACKUP, options)).to.deep.include({ skipped: [], damage: [] })
+    }
+
+    beforeEach(async () => {
+      await start(1, { hasArchive: true })
+      unmountArchive = mountStore(ARCHIVE, cluster.world.bucket.memory)
+      await client.cluster.archive.enable()
+      await (await client.createStream('jobs')).append('one')
+      await backup(client, BACKUP)
+      await appendSealed('two')
+    })
+    afterEach(() => {
+      unmountArchive()
+    })
+
+    it('restores a run that an earlier restore has cut off', async () => {
+      await backup(client, BACKUP)
+      await restoreAgain({ run: 1 })
+      await restoreAgain({ run: 2 })
+
+      expect(await textsOf('jobs')).to.deep.equal(['one', 'two'])
+    })
+
+    it('restores the archived records that a restore without the archive has left out', async () => {
+      await restoreAgain({})
+      await restoreAgain({ run: 1, archive: ARCHIVE })
+
+      expect(await textsOf('jobs')).to.deep.equal(['one', 'two'])
+    })
+
+    it('continues a recovery that only the archive has', async () => {
+      const before = new Map(store.objects)
+      await restoreAgain({ archive: ARCHIVE })
+      await appendSealed('three')
+      store.objects.clear()
+      before.forEach((object, key) => store.objects.set(key, object))
+      await restoreAgain({ archive: ARCHIVE })
+
+      expect(await textsOf('jobs')).to.deep.equal(['one', 'two', 'three'])
+      expect(await client.recoveriesOf('jobs')).to.have.length(2)
     })
   })
 })

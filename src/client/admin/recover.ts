@@ -43,7 +43,7 @@ import type {
   Signer,
   StreamId
 } from '../../chain/index.js'
-import type { FormerEntry, StreamRecord } from '../../chain/pb/catalog.pb.js'
+import type { EarlierRecovery, FormerEntry, StreamRecord } from '../../chain/pb/catalog.pb.js'
 import type { PeerAddresses } from '../../protocols/directory/service.js'
 import type { OpenProof } from '../../protocols/open/service.js'
 import type { ClientContext } from '../client-context.js'
@@ -117,6 +117,8 @@ export interface SigningOptions {
    * @default true if the signer is one of the client's `trustKeys`
    */
   readonly isNewKey?: boolean | undefined
+  /** the recoveries in the chain before the cut, which needs level 3 @default those that the catalog lists */
+  readonly earlier?: readonly EarlierRecovery[] | undefined
 }
 
 /** A segment that a backup is about to copy. */
@@ -219,7 +221,7 @@ export class Recoverer {
     if (signed == null) {
       try {
         signed = await this.sign(plan, options, signal)
-        await this.record(plan, signed, signal)
+        await this.record(plan, signed, signal, options.earlier)
       } catch (err) {
         // A concurrent call may have recorded a recovery first. In that case, a new plan completes that recovery.
         const survey = await this.survey(plan.stream, signal).catch(() => plan)
@@ -429,11 +431,18 @@ export class Recoverer {
   /**
    * Records a signed recovery in the catalog.
    *
+   * @param recoveries - see `earlier` in {@link SigningOptions}
    * @throws {InvalidArgumentError} if the stream has had another recovery since `survey` was called
    */
-  async record ({ listed }: Pick<Survey, 'listed'>, { seal }: SignedRecovery, signal: AbortSignal): Promise<void> {
+  async record (
+    { listed }: Pick<Survey, 'listed'>,
+    { seal }: SignedRecovery,
+    signal: AbortSignal,
+    recoveries?: readonly EarlierRecovery[]
+  ): Promise<void> {
     const certificate = encodeCertificate(seal.certificate)
-    const streams = [{ sealFrame: seal.frameBytes, certificate, previous: idOf(listed) }]
+    const earlier = recoveries && { recoveries }
+    const streams = [{ sealFrame: seal.frameBytes, certificate, previous: idOf(listed), earlier }]
     await this.#catalog.command({ streamsRecovered: { streams } }, signal)
   }
 

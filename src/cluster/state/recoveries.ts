@@ -16,7 +16,7 @@ import { lowerArchivedBelow, streams } from './streams.js'
 import { members } from './members.js'
 import { nodeOfPeer } from './cells.js'
 import type { CertifiedSeal, Height, Recovery, StreamId } from '../../chain/index.js'
-import type { ListedRecovery, StreamRecovered } from '../../chain/pb/catalog.pb.js'
+import type { EarlierRecovery, ListedRecovery, StreamRecovered } from '../../chain/pb/catalog.pb.js'
 import type { ApplyContext, CatalogModule } from './catalog-module.js'
 
 /** A recovery with its seal, whose signature the catalog can't verify: that takes the segment's descriptor. */
@@ -46,7 +46,7 @@ export const recoveries: CatalogModule<Recoveries> = {
       if (!isOperator(context.part(access), author, timestamp)) {
         return new NotAllowedError(author, 'recover streams of', `cluster ${cluster}`, 'operate')
       }
-      const accepted = new Map<StreamId, SealedRecovery>()
+      const accepted = new Map<StreamId, SealedRecovery & Pick<StreamRecovered, 'earlier'>>()
       for (const recovered of command.streams) {
         const sealed = checked(part, recovered, context)
         if (sealed instanceof CatenaryError) {
@@ -55,12 +55,12 @@ export const recoveries: CatalogModule<Recoveries> = {
         if (accepted.has(sealed.recovery.stream)) {
           return new InvalidArgumentError(`The command has two recoveries of stream ${sealed.recovery.stream}`)
         }
-        accepted.set(sealed.recovery.stream, sealed)
+        accepted.set(sealed.recovery.stream, { ...sealed, earlier: recovered.earlier })
       }
 
       return () => {
-        for (const sealed of accepted.values()) {
-          addRecovery(part, sealed, height)
+        for (const { earlier, ...sealed } of accepted.values()) {
+          addRecovery(part, sealed, height, earlier?.recoveries)
           // the numbers from there on are used again
           lowerArchivedBelow(context.part(streams), sealed.recovery.stream, sealed.recovery.number)
         }
@@ -87,10 +87,20 @@ export const recoveries: CatalogModule<Recoveries> = {
     )
 }
 
-/** Lists a recovery. It replaces those of the same or later segments, which belong to the history that it cuts off. */
-export function addRecovery (part: Recoveries, last: SealedRecovery, height: Height): void {
+/**
+ * Lists a recovery. It replaces those of the same or later segments, which belong to the history that it cuts off.
+ *
+ * @param inChain - the earlier recoveries in the stream's chain @default those that are listed
+ */
+export function addRecovery (
+  part: Recoveries,
+  last: SealedRecovery,
+  height: Height,
+  inChain?: readonly EarlierRecovery[]
+): void {
   const { stream, id, number } = last.recovery
-  const earlier = part.get(stream)?.all.filter(listed => listed.number < number) ?? []
+  const known = inChain?.map(({ id, number }) => ({ id, number, height })) ?? part.get(stream)?.all ?? []
+  const earlier = known.filter(listed => listed.number < number)
   part.set(stream, { all: [...earlier, { id, number, height }], last })
 }
 

@@ -9,6 +9,7 @@ import {
   parentOf,
   partitionCountOf,
   partitionName,
+  recoveryOf,
   totalsAfter,
   wholeNameOf
 } from '../../../chain/index.js'
@@ -16,6 +17,7 @@ import { partOf } from '../../../cluster/state/catalog-state.js'
 import { erasures } from '../../../cluster/state/erasures.js'
 import { members } from '../../../cluster/state/members.js'
 import { partitionCount } from '../../../cluster/state/partitions.js'
+import { recoveries } from '../../../cluster/state/recoveries.js'
 import { streams } from '../../../cluster/state/streams.js'
 import { segmentsOf, verifySegment } from '../sources/backed-up-frames.js'
 import { backupSource } from '../sources/backup-source.js'
@@ -27,7 +29,7 @@ import { archivedPartOf, erasedSince } from './attach-archive.js'
 import { streamIn } from './runs.js'
 import { stagesOf } from './stages.js'
 import type { Descriptor, Height, HeightRange, Settings, Signer, StreamId } from '../../../chain/index.js'
-import type { RecoveryPlan, Survey } from '../../../client/admin/recover.js'
+import type { RecoveryPlan, SigningOptions, Survey } from '../../../client/admin/recover.js'
 import type { RecoverySource } from '../../../client/admin/stream-source.js'
 import type { CatalogState } from '../../../cluster/state/catalog-state.js'
 import type { ArchiveSourceOptions } from '../sources/archive-source.js'
@@ -58,6 +60,8 @@ export interface Step {
   readonly settings: Settings
   /** the key that signs the recovery; undefined for the client's key */
   readonly signer: Signer | undefined
+  /** the recoveries in the restored chain; undefined if the catalog lists the same ones */
+  readonly earlier: SigningOptions['earlier']
 }
 
 export interface ArchiveStep {
@@ -419,8 +423,38 @@ async function stepOf (
     archive,
     settings: isKept ? others : { ...others, retention },
     signer: recoveryKeys.find(({ peerId }) => named.includes(peerId)) ?? recoveryKeys[0],
+    earlier: await unlistedHistoryOf(plan, backups, state, signal),
     isNeeded
   }
+}
+
+/**
+ * Returns the recoveries in the chain before the cut, unless the catalog lists exactly these. Nodes refuse a chain that
+ * differs from that list. The archive can have a recovery from after the backup, and an earlier run or the archive can
+ * have a history that a listed recovery has cut off.
+ */
+async function unlistedHistoryOf (
+  { needs, stream, cut: { segment: { segment, descriptor: { number } } } }: RecoveryPlan,
+  backups: readonly RecoverySource[],
+  state: CatalogState,
+  signal: AbortSignal
+): Promise<SigningOptions['earlier']> {
+  if (needs !== 'signing') {
+    return undefined
+  }
+  const listed = partOf(state, recoveries).get(stream)?.all.filter(recovery => recovery.number < number) ?? []
+  for (const source of backups) {
+    const seals = await source.seals(0, number, signal)
+    const last = seals.at(-1)
+    if (last != null && hashToId(last.certificate.hash) === segment) {
+      const inChain = seals.flatMap(seal => recoveryOf(seal) ?? []).map(({ id, number }) => ({ id, number }))
+      const isListed = inChain.length === listed.length && inChain.every(({ id }, index) => id === listed[index]!.id)
+      return isListed ? undefined : inChain
+    }
+  }
+
+  // The cut is in the first segment, or in a segment of the running nodes, whose chain the catalog describes.
+  return undefined
 }
 
 /**

@@ -57,9 +57,9 @@ export class StageRecoverer {
     const isInternal = ({ planned }: Step): number => Number(kindOf(planned.name).backup !== 'copy')
     named.sort((a, b) => isInternal(a) - isInternal(b))
     const writable = await this.#forEach(named, STREAMS_AT_ONCE, async step => {
-      const { plan, backups, settings, signer } = step
+      const { plan, backups, settings, signer, earlier } = step
       const lost = await leaveInArchive(restoring, step)
-      return { ...step, lost, ...await recoverer.carryOut(plan, backups, { signer, skip, settings }, signal) }
+      return { ...step, lost, ...await recoverer.carryOut(plan, backups, { signer, skip, settings, earlier }, signal) }
     })
 
     // Internal streams get their older segments first, because groups, tables and ids need them to load their state.

@@ -384,6 +384,18 @@ describe('a backup', () => {
       expect(await textsOf('jobs')).to.deep.equal(['one', 'two'])
     })
 
+    it('skips a stream that is locked in such a run, so that another run can still be restored', async () => {
+      await (await client.openStream('jobs')).lock()
+      await backup(client, BACKUP)
+      await restoreAgain({ run: 1 })
+      await replaceCluster()
+      const { skipped } = await restore(client, BACKUP, { run: 2 })
+
+      expect(skipped.map(({ name }) => name)).to.deep.equal(['jobs'])
+      expect((await restore(client, BACKUP, { run: 1 })).skipped).to.deep.equal([])
+      expect(await textsOf('jobs')).to.deep.equal(['one'])
+    })
+
     it('continues a recovery that only the archive has', async () => {
       const before = new Map(store.objects)
       await restoreAgain({ archive: ARCHIVE })

@@ -432,23 +432,33 @@ async function stepOf (
  * Returns the recoveries in the chain before the cut, unless the catalog lists exactly these. Nodes refuse a chain that
  * differs from that list. The archive can have a recovery from after the backup, and an earlier run or the archive can
  * have a history that a listed recovery has cut off.
+ *
+ * @throws {InvalidArgumentError} if such a stream is locked, because only a new recovery can correct the list
  */
 async function unlistedHistoryOf (
-  { needs, stream, cut: { segment: { segment, descriptor: { number } } } }: RecoveryPlan,
+  { needs, stream, cut }: RecoveryPlan,
   backups: readonly RecoverySource[],
   state: CatalogState,
   signal: AbortSignal
 ): Promise<SigningOptions['earlier']> {
-  if (needs !== 'signing') {
+  const { segment, descriptor: { number } } = cut.segment
+  const staysLocked = needs === 'nothing' && cut.isLocked
+  if (needs !== 'signing' && !staysLocked) {
     return undefined
   }
-  const listed = partOf(state, recoveries).get(stream)?.all.filter(recovery => recovery.number < number) ?? []
+  const all = partOf(state, recoveries).get(stream)?.all ?? []
+  const listed = staysLocked ? all : all.filter(recovery => recovery.number < number)
   for (const source of backups) {
     const seals = await source.seals(0, number, signal)
     const last = seals.at(-1)
     if (last != null && hashToId(last.certificate.hash) === segment) {
       const inChain = seals.flatMap(seal => recoveryOf(seal) ?? []).map(({ id, number }) => ({ id, number }))
       const isListed = inChain.length === listed.length && inChain.every(({ id }, index) => id === listed[index]!.id)
+      if (staysLocked && !isListed) {
+        throw new InvalidArgumentError(
+          "it is locked, and has had other recoveries than the catalog lists, so nodes wouldn't accept it. Restore it without --archive, or from another run. To get a run's blocks as a copy, pass --prefix"
+        )
+      }
       return isListed ? undefined : inChain
     }
   }

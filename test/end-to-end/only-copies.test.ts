@@ -176,6 +176,34 @@ describe('a node with the only copy of a stream', () => {
     expect(blocks.map(block => block.text())).to.deep.equal(['only there'])
   })
 
+  for (const isDraining of [true, false]) {
+    it(`isn't removed by force if ${isDraining ? 'an earlier' : "the removal's"} drain is cancelled`, async () => {
+      await start(4, {})
+      const orders = await client.createStream('orders', { replication: 1 })
+      await assign(orders, [0])
+      if (isDraining) {
+        await client.cluster.drain(peerOf(3))
+      }
+      await cluster.sleep(3_000)
+      const remover = await cluster.operator()
+      const catalog = remover.admin[2]
+      const command = catalog.command.bind(catalog)
+      catalog.command = async (change, signal) => {
+        if (change.nodeRemoved != null) {
+          await client.cluster.resume(peerOf(3))
+          await assign(orders, [3])
+          await orders.append('only there')
+        }
+        return await command(change, signal)
+      }
+
+      const failure = await failureOf(remover.cluster.remove(peerOf(3), { force: true }))
+      expect(failure).to.have.property('name', 'InvalidArgumentError')
+      const blocks = await collect(orders.stream({ follow: false }))
+      expect(blocks.map(block => block.text())).to.deep.equal(['only there'])
+    })
+  }
+
   /** Returns the command with which a new node joins. */
   async function admissionBy (signer: Signer): Promise<Uint8Array> {
     const { clock } = cluster.time

@@ -30,7 +30,7 @@ describe('the head of a stream, in a cluster that loses all gossip', () => {
 
   /** Starts a cluster with a stream whose first record is on these nodes. They keep it when the stream moves. */
   async function start (nodes: readonly number[], options: VirtualOptions = {}): Promise<void> {
-    cluster = await VirtualCluster.start(5, {
+    cluster = await VirtualCluster.start(Math.max(5, ...nodes.map(index => index + 1)), {
       gossipLoss: 1,
       trimDelayMs: TRIM_DELAY_MS,
       repairDelayMs: 3_600_000,
@@ -222,6 +222,28 @@ describe('the head of a stream, in a cluster that loses all gossip', () => {
 
     expect(shardsOn(0)).to.deep.equal([0, 1, 2])
     expect(await heads.confirm(orders.id)).to.equal(false)
+  })
+
+  it("isn't confirmed by two outdated shards of five, after two others have left the cluster", async () => {
+    await start([3, 4, 5, 6, 7])
+    await cluster.stopNode(6)
+    await cluster.stopNode(7)
+    for (const index of [6, 7, 3, 4, 5]) {
+      await client.cluster.drain(peerOf(index))
+    }
+    await cluster.sleep(20_000)
+    await client.cluster.remove(peerOf(3))
+    await client.cluster.remove(peerOf(4))
+    await orders.trim({ before: 'end' })
+    await cluster.stopNode(5)
+    for (const index of [6, 7]) {
+      await cluster.startNode(index)
+      runtimeOf(index).claims.receive = () => {} // The catalog arrives before the first heartbeats.
+    }
+    await cluster.sleep(2_000)
+
+    expect(await runtimeOf(7).heads.confirm(orders.id)).to.equal(false)
+    expect(shardsOn(7)).to.deep.equal([3, 4, 5, 6, 7])
   })
 
   it('ignores a lock that a recovery has replaced', async () => {

@@ -259,7 +259,7 @@ export class StreamHeads {
   }
 
   /**
-   * Resolves when a majority of the shards that are still members have answered, or with undefined if too few do. Each
+   * Resolves when enough of the shards that are still members have answered, or with undefined if too few do. Each
    * answer is proven on its own, and only counts then, so a false or missing answer doesn't devalue the others. A shard
    * without the stream counts, but adds no answer.
    */
@@ -267,14 +267,16 @@ export class StreamHeads {
     const { self, peers, sealHistory: { walk } } = this.#options
     const members = peers.cells().map(({ peerId }) => peerId)
     const shards = descriptor.shards.map(({ peerId }) => peerId).filter(peer => members.includes(peer))
-    if (descriptor.shards.length - shards.length >= majority(descriptor.shards.length)) {
+    // Any seal was signed by at least one of this many shards, even if its other signers have left.
+    const needed = descriptor.shards.length - majority(descriptor.shards.length) + 1
+    if (shards.length < needed) {
       // The shards that have left may have sealed the segment alone, and the stream may have moved to any node.
       return members.every(peer => this.#isHeard(peer)) ? [] : undefined
     }
     const asked = shards.filter(peer => peer !== self && peers.isUp(peer))
     const answers: LookupAnswer[] = []
     const enough = Promise.withResolvers<void>()
-    let missing = majority(shards.length) - Number(shards.includes(self))
+    let missing = Math.max(needed, majority(shards.length)) - Number(shards.includes(self))
     if (missing === 0) {
       return answers
     }

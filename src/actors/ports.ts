@@ -57,6 +57,8 @@ export interface ShardCatalog {
   partitionCount(stream: StreamId): number
   /** returns true if an admin has ordered the lock of the stream that this one is a partition of */
   isLockOrdered(stream: StreamId): boolean
+  /** returns the stream with the survivors of this stream's compactions, if there is one */
+  companionOf(stream: StreamId): StreamId | undefined
   /** returns the nodes that an admin has chosen for the stream, the preferred master first */
   assignedTo(stream: StreamId): readonly string[] | undefined
   /** returns the stream's last recovery; the signature of its seal isn't verified */

@@ -106,6 +106,7 @@ describe('a node with data that must be destroyed', () => {
       catalog: {
         end: DUE + 1,
         lastDue,
+        companionOf: () => undefined,
         dueErasures: (_: string, since = 0) => since > DUE ? undefined : [{ from: 2, to: 3 }]
       },
       clockCheck: { confirm: async () => isClockGood },

@@ -47,6 +47,7 @@ export class TestRuntime extends ShardRuntime {
       end: 0,
       level: 1,
       lastDue: new Map(),
+      companionOf: () => undefined,
       dueErasures: () => undefined,
       archivedBelow: () => 0,
       ...options.catalog

@@ -94,6 +94,23 @@ describe('a node from which a stream has moved away, in a cluster that loses all
     expect(cluster.filesWith('old address')).to.deep.equal([])
   })
 
+  it('deletes a compacted segment that it has missed, although a later trim has removed the survivors', async () => {
+    await orders.append({ key: 'ada', value: 'old address' }, { ack: 'all' })
+    await orders.alter({ compact: true })
+    await cluster.sleep(3_000)
+    const away = [0, 1, 2, 3].findLast(index => cluster.pathsOf(index, orders.id).length > 0)!
+    await cluster.stopNode(away)
+    await orders.append({ key: 'ada', value: 'new address' })
+    await orders.compact()
+    await orders.eraseKey('ada', { delayMs: 0 })
+    await cluster.sleep(30_000)
+    await orders.trim({ before: 'end' })
+    await cluster.startNode(away)
+    await orders.erasures.gone()
+
+    expect(cluster.filesWith('old address')).to.deep.equal([])
+  })
+
   it("doesn't rely on its former role just after a pause, when it states that a key is erased", async () => {
     await orders.append({ key: 'ada', value: 'old address' }, { ack: 'all' })
     await orders.alter({ compact: true })

@@ -192,6 +192,8 @@ describe('compressed streams', () => {
     expect((await fetch('erased')).values).to.deep.equal(valuesOf(0, 300).toSpliced(7, 1))
     await eventually('native readers lack it too', async () => (await read(stream)).length < 300)
     expect(await read(stream)).to.deep.equal(valuesOf(0, 300).toSpliced(7, 1))
+    // The nodes drop their cached packs when they finish the erasure, which must not happen during a later test.
+    await stream.erasures.gone()
   })
 
   it('follow the setting compression, which Kafka describes and changes as compression.type', async () => {

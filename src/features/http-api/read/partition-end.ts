@@ -77,20 +77,20 @@ export async function checkNotInGap (
   end: Height,
   signal: AbortSignal
 ): Promise<void> {
-  const lost = await recoveryBeforeOffset(partition, height, { blocksEnd: end }, signal)
+  const lost = await recoveryBeforeOffset(partition, height, end, signal)
   if (lost != null) {
     throw new LostBlocksError(lost.stream, lost.id, lost.cut, lost.resumeAt)
   }
 }
 
-/** Returns the recovery that has lost the record before an offset's height, if there is one. */
+/** Returns the recovery below the height `end` that has lost the record before an offset's height, if there is one. */
 export async function recoveryBeforeOffset (
   partition: Partition,
   height: Height,
-  { blocksEnd }: Pick<PartitionEnd, 'blocksEnd'>,
+  end: Height,
   signal?: AbortSignal
 ): Promise<Recovery | undefined> {
-  if (blocksEnd - height < WITHOUT_GAP_BLOCKS) {
+  if (end - height < WITHOUT_GAP_BLOCKS) {
     return undefined
   }
 

@@ -31,6 +31,7 @@ export class Batch {
   readonly #all: CheckedRecords
   readonly #from: number
   readonly #number: number
+  #next: Batch | undefined
 
   /**
    * @param from - the index of the batch's first record in the request
@@ -50,8 +51,11 @@ export class Batch {
   /** Returns the request's next batch, if there is one. */
   next (): Batch | undefined {
     const from = this.#from + this.records.length
+    if (from < this.#all.records.length) {
+      this.#next ??= new Batch(this.#all, from, this.#number + 1)
+    }
 
-    return from < this.#all.records.length ? new Batch(this.#all, from, this.#number + 1) : undefined
+    return this.#next
   }
 
   /**

@@ -260,7 +260,7 @@ export class HttpWrites {
     if (height < end.height || height > end.blocksEnd) {
       return NO_TOKEN
     }
-    const isLost = await recoveryBeforeOffset(partition, height, end) != null
+    const isLost = await recoveryBeforeOffset(partition, height, end.blocksEnd) != null
 
     return isLost ? NO_TOKEN : end.token ?? 'empty'
   }

@@ -65,7 +65,7 @@ export function checkSigningTimes (frames: readonly Frame[], partition: StreamId
  *
  * @throws {MalformedRecordError} if the stream has a key index, and would accept one of the records a second time
  */
-export function checkReplayProtection (records: readonly Uint8Array[], settings: Settings): void {
+export function checkReplayProtection (records: Iterable<Uint8Array>, settings: Settings): void {
   if (settings.keyIndex !== true) {
     return
   }
@@ -75,7 +75,7 @@ export function checkReplayProtection (records: readonly Uint8Array[], settings:
     const remedy = `Use Catenary's own client, or a stream whose id window has at least ${minutes} minutes`
     throw new MalformedRecordError(`${reason}. ${remedy}`, 0)
   }
-  if (records.some(data => idOfRecord(data) == null)) {
+  if ([...records].some(data => idOfRecord(data) == null)) {
     throw new MalformedRecordError(`${reason}. Give each record a unique header ${ID_HEADER} before you sign it`, 0)
   }
 }

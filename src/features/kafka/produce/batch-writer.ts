@@ -193,7 +193,9 @@ export class BatchWriter {
     })
     try {
       await checkSignatures(frames, stream, this.#runtime.clock)
-      checkReplayProtection(frames.flatMap(frame => [...frame.data()]), descriptor.settings)
+      for (const frame of frames) {
+        checkReplayProtection(frame.data(), descriptor.settings)
+      }
     } catch (err) {
       this.#options.budget.charge(request.session, frames.reduce((sum, { length }) => sum + length, 0))
       throw err

@@ -1,6 +1,8 @@
 /** Trims, locks, moves and settings reach every node without gossip. */
+import { mock } from 'node:test'
 import { expect } from 'chai'
 import { POLL_EVERY_MS } from '../../src/actors/maintenance/head-poller.js'
+import { HeadClaims } from '../../src/actors/sealed/head-claims.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { collect } from '../cluster/keyed-records.js'
 import { VirtualCluster } from '../cluster/virtual-cluster.js'
@@ -236,14 +238,18 @@ describe('the head of a stream, in a cluster that loses all gossip', () => {
     await client.cluster.remove(peerOf(4))
     await orders.trim({ before: 'end' })
     await cluster.stopNode(5)
-    for (const index of [6, 7]) {
-      await cluster.startNode(index)
-      runtimeOf(index).claims.receive = () => {} // The catalog arrives before the first heartbeats.
-    }
-    await cluster.sleep(2_000)
+    // The catalog arrives before the first heartbeats.
+    const receive = mock.method(HeadClaims.prototype, 'receive', () => {})
+    try {
+      await cluster.startNode(6)
+      await cluster.startNode(7)
+      await cluster.sleep(2_000)
 
-    expect(await runtimeOf(7).heads.confirm(orders.id)).to.equal(false)
-    expect(shardsOn(7)).to.deep.equal([3, 4, 5, 6, 7])
+      expect(await runtimeOf(7).heads.confirm(orders.id)).to.equal(false)
+      expect(shardsOn(7)).to.deep.equal([3, 4, 5, 6, 7])
+    } finally {
+      receive.mock.restore()
+    }
   })
 
   it('ignores a lock that a recovery has replaced', async () => {

@@ -204,6 +204,58 @@ describe('a node with the only copy of a stream', () => {
     })
   }
 
+  /** Starts a stream on the fifth node. The fourth node dies when it is asked to open the stream's next segment. */
+  async function startWithFailingSuccessor (): Promise<Stream> {
+    await start(5, {})
+    const orders = await client.createStream('orders', { replication: 1 })
+    await assign(orders, [4])
+    await orders.append('one')
+    await cluster.sleep(3_000)
+    const { peers } = cluster.world.machines[4]!.life!.core!.runtime
+    const open = peers.open.bind(peers)
+    peers.open = async (peer, request, signal) => {
+      if (request.openProof.certificate?.stream === orders.id) {
+        peers.open = open
+        cluster.killNode(3)
+      }
+      return await open(peer, request, signal)
+    }
+
+    return orders
+  }
+
+  it("can be removed before the stream's next node has opened the next segment", async () => {
+    const orders = await startWithFailingSuccessor()
+    await assign(orders, [3])
+    await client.admin[2].command({ shardsAssigned: { streamId: idToHash(orders.id), peers: [peerOf(1)] } })
+    await client.cluster.drain(peerOf(4))
+    await cluster.sleep(10_000)
+    await client.cluster.remove(peerOf(4))
+    cluster.killNode(4)
+    await cluster.startNode(3)
+
+    await orders.append('two')
+    const blocks = await collect(orders.stream({ follow: false }))
+    expect(blocks.map(block => block.text())).to.deep.equal(['one', 'two'])
+  })
+
+  it("is needed until the stream's next node has opened the next segment, if all others are trimmed", async () => {
+    const orders = await startWithFailingSuccessor()
+    await client.admin[2].command({ shardsAssigned: { streamId: idToHash(orders.id), peers: [peerOf(3)] } })
+    await orders.trim({ before: 'end' })
+    await client.cluster.drain(peerOf(4))
+    await cluster.sleep(10_000)
+    expect(await failureOf(client.cluster.remove(peerOf(4)))).to.have.property('name', 'NodeNeededError')
+    expect(await failureOf(client.cluster.remove(peerOf(4), { force: true }))).to.have.property('name', 'NodeLossError')
+
+    await cluster.startNode(3)
+    await eventually('the node has drained', async () => (await client.cluster.needed(peerOf(4))).length === 0)
+    await client.cluster.remove(peerOf(4))
+    cluster.killNode(4)
+    await orders.append('two')
+    await orders.verify()
+  })
+
   /** Returns the command with which a new node joins. */
   async function admissionBy (signer: Signer): Promise<Uint8Array> {
     const { clock } = cluster.time

@@ -13,7 +13,7 @@ import type { StreamHeads } from '../../actors/sealed/stream-heads.js'
 import type { KnownSegment } from '../../protocols/directory/seal-walk.js'
 
 export interface HeldOptions {
-  readonly shards: Pick<ShardManager, 'owner' | 'owners'>
+  readonly shards: Pick<ShardManager, 'handovers' | 'owner' | 'owners'>
   readonly segments: SegmentList
   readonly sealedSegments: SealedSegments
   readonly heads: Pick<StreamHeads, 'of' | 'isLocked'>
@@ -36,7 +36,8 @@ export async function heldBy (
   const coming = [...await plannedSegments(options), ...unlistedHeads(options)]
     .filter(({ descriptor }) => hasShardOn(descriptor.shards, peer))
     .map(asOpen)
-  const page = firstPageOf([...listed, ...coming].filter(({ segment }) => segment > after))
+  const leaving = peer === self ? unopenedSegments(options).map(asOpen) : []
+  const page = firstPageOf([...listed, ...coming, ...leaving].filter(({ segment }) => segment > after))
 
   return await Promise.all(page.map(async held => ({
     ...held,
@@ -118,6 +119,14 @@ async function plannedSegments ({ shards: manager, segments }: HeldOptions): Pro
   }))
 
   return planned.flat()
+}
+
+/**
+ * Returns the segments on other nodes that only this node may be able to open. That takes the file of the previous
+ * segment, and no other node copies that file once it is trimmed or archived.
+ */
+function unopenedSegments ({ shards: manager, segments }: HeldOptions): KnownSegment[] {
+  return [...manager.handovers].filter(({ stream, descriptor: { number } }) => number === segments.firstNeeded(stream))
 }
 
 /** Returns the open segments of the streams of which this node lists nothing. */

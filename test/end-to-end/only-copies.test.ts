@@ -204,6 +204,44 @@ describe('a node with the only copy of a stream', () => {
     })
   }
 
+  it("doesn't move the stream to a drained node, although it is cut off from the catalog", async () => {
+    await start(6, {})
+    const orders = await client.createStream('orders', { replication: 1 })
+    await assign(orders, [4])
+    await orders.append('one')
+    await cluster.stopNode(5)
+    await client.admin[2].command({ shardsAssigned: { streamId: idToHash(orders.id), peers: [peerOf(5)] } })
+    await cluster.sleep(2_000)
+    const { network } = cluster.world
+    for (const index of [0, 1, 2, 3, 5]) {
+      network.cut(peerOf(4), peerOf(index))
+      network.cut(peerOf(index), peerOf(4))
+    }
+    await cluster.startNode(5)
+    await client.cluster.drain(peerOf(5))
+    await cluster.sleep(20_000)
+    // The drained node would pass the stream on after a moment, but it is removed first.
+    const { peers } = cluster.world.machines[5]!.life!.core!.runtime
+    peers.reserve = async () => {
+      throw new Error('The drained node is slow')
+    }
+    const catalog = client.admin[2]
+    const command = catalog.command.bind(catalog)
+    catalog.command = async (change, signal) => {
+      network.heal(peerOf(4), peerOf(5))
+      network.heal(peerOf(5), peerOf(4))
+      await cluster.sleep(5_000)
+      await orders.append('two')
+      return await command(change, signal)
+    }
+
+    await client.cluster.remove(peerOf(5))
+    cluster.killNode(5)
+    network.healAll()
+    const blocks = await collect(orders.stream({ follow: false }))
+    expect(blocks.map(block => block.text())).to.deep.equal(['one', 'two'])
+  })
+
   /** Starts a stream on the fifth node. The fourth node dies when it is asked to open the stream's next segment. */
   async function startWithFailingSuccessor (): Promise<Stream> {
     await start(5, {})

@@ -176,6 +176,19 @@ describe('a node with the only copy of a stream', () => {
     expect(blocks.map(block => block.text())).to.deep.equal(['only there'])
   })
 
+  it("isn't removed by force while the other copy is on a draining node, and the error says so", async () => {
+    await start(5, {})
+    const orders = await client.createStream('orders', { replication: 2 })
+    await assign(orders, [3, 4])
+    await orders.lock()
+    await cluster.sleep(3_000)
+    await client.cluster.drain(peerOf(4))
+
+    const failure = await failureOf(client.cluster.remove(peerOf(3), { force: true }))
+    expect(failure).to.have.property('name', 'NodeLossError')
+    expect(failure).to.have.property('message').that.includes('not counting draining nodes')
+  })
+
   for (const isDraining of [true, false]) {
     it(`isn't removed by force if ${isDraining ? 'an earlier' : "the removal's"} drain is cancelled`, async () => {
       await start(4, {})

@@ -9,7 +9,7 @@ import { runCommand } from '../cluster/run-command.js'
 import { RunningStandby } from '../cluster/running-standby.js'
 import { VirtualCluster } from '../cluster/virtual-cluster.js'
 import type { Client, Stream } from '../../src/api/surface.js'
-import type { RestoreOptions } from '../../src/features/backup/index.js'
+import type { RestoreOptions, RestoreReport } from '../../src/features/backup/index.js'
 import type { VirtualOptions } from '../cluster/virtual-cluster.js'
 import type { MemoryStore } from '../features/archive/memory-store.js'
 
@@ -127,7 +127,7 @@ describe('a backup', () => {
       await restore(client, BACKUP, { run: 2, streams: ['jobs'] })
 
       expect(await failureOf(restore(client, BACKUP))).to.be.instanceOf(InvalidArgumentError)
-        .with.property('message').that.includes('has taken jobs from run 2')
+        .with.property('message').that.includes('more blocks than this one would take from run 1')
     })
 
     it('reports no success for that run after the earlier one was restored', async () => {
@@ -150,7 +150,7 @@ describe('a backup', () => {
 
       expect([moment, streams.map(({ name }) => name)]).to.deep.equal([undefined, ['results']])
       expect(skipped.map(({ name }) => name)).to.have.members(['jobs', 'jobs/groups/workers'])
-      expect(skipped.find(({ name }) => name === 'jobs')!.reason).to.include('has kept its blocks of run 2')
+      expect(skipped.find(({ name }) => name === 'jobs')!.reason).to.include('has kept its blocks below height 3')
       expect((await restore(client, BACKUP, { run: 1, streams: ['jobs'] })).streams).to.deep.equal([])
       expect((await restore(client, BACKUP, { run: 2 })).skipped).to.deep.equal([])
       expect(await textsOf('jobs')).to.deep.equal(['one', 'two', 'three'])
@@ -195,6 +195,116 @@ describe('a backup', () => {
 
     expect([moment, skipped.map(({ name }) => name)]).to.deep.equal([undefined, ['orders']])
     expect(await textsOf('orders')).to.deep.equal(Array(20).fill('order'))
+  })
+
+  describe('with two runs', () => {
+    const skippedIn = ({ skipped }: RestoreReport): string[] => skipped.map(({ name }) => name)
+
+    async function appendToAll (text: string): Promise<void> {
+      for (const name of ['jobs', 'results']) {
+        await (await client.openStream(name)).append(text)
+      }
+    }
+
+    async function startWithRuns (nodes = 1): Promise<void> {
+      await start(nodes)
+      await client.createStream('jobs')
+      await client.createStream('results')
+      await appendToAll('one')
+      await backup(client, BACKUP)
+      await appendToAll('two')
+      await backup(client, BACKUP)
+    }
+
+    for (const [first, second] of [[1, 2], [2, 1]] as const) {
+      it(`reports no success for run ${second} if a restore of run ${first} was begun long ago`, async () => {
+        await startWithRuns()
+        await replaceCluster()
+        await restore(client, BACKUP, { run: first, streams: ['jobs'] })
+        await cluster.sleep(61 * 60_000)
+        const report = await restore(client, BACKUP, { run: second })
+
+        expect([report.moment, skippedIn(report)]).to.deep.equal([undefined, ['jobs']])
+      })
+    }
+
+    it('reports no success for the earlier run if the restored one is gone', async () => {
+      await startWithRuns()
+      await replaceCluster()
+      await restore(client, BACKUP, { run: 2, streams: ['jobs'] })
+      store.objects.delete('runs/000002.json')
+
+      expect(skippedIn(await restore(client, BACKUP, { run: 1 }))).to.deep.equal(['jobs'])
+    })
+
+    it('reports no success for the earlier run if a locked stream was restored from the later one', async () => {
+      await startWithRuns()
+      await (await client.openStream('jobs')).lock()
+      await backup(client, BACKUP)
+      await replaceCluster()
+      await restore(client, BACKUP, { run: 3, streams: ['jobs'] })
+
+      expect(skippedIn(await restore(client, BACKUP, { run: 1 }))).to.deep.equal(['jobs'])
+      expect(await textsOf('jobs')).to.deep.equal(['one', 'two'])
+    })
+
+    it('does not finish an interrupted restore of a run that ends with a recovery with another run', async () => {
+      await startWithRuns()
+      await replaceCluster()
+      expect((await restore(client, BACKUP)).backup).to.deep.equal({ run: 3 })
+      await appendToAll('three')
+      await backup(client, BACKUP)
+      await replaceCluster()
+      await restore(client, BACKUP, { run: 3, streams: ['jobs'] })
+
+      expect(await failureOf(restore(client, BACKUP))).to.be.instanceOf(InvalidArgumentError)
+        .with.property('message').that.includes('has given jobs fewer blocks than this one would take from run 4')
+      expect(skippedIn(await restore(client, BACKUP, { run: 3 }))).to.deep.equal([])
+      expect(await textsOf('results')).to.deep.equal(['one', 'two'])
+    })
+
+    describe('whose cluster keeps running', () => {
+      /** Loses one of the stream's two copies permanently. */
+      async function loseCopy (): Promise<void> {
+        const { peerId } = await cluster.masterOf(client, await client.openStream('pair'))
+        await cluster.sleep(1_000)
+        cluster.killNode(cluster.indexOf(peerId))
+        await cluster.sleep(30_000)
+        await client.cluster.remove(peerId, { force: true, acceptLoss: true })
+      }
+
+      beforeEach(async () => {
+        await start(3)
+        const pair = await client.createStream('pair', { replication: 2 })
+        await pair.append('one')
+        await backup(client, BACKUP)
+        await pair.append('two')
+        await backup(client, BACKUP)
+      })
+
+      it('repeats the restore of a stream whose remaining node has the records of the later run', async () => {
+        await loseCopy()
+        for (let count = 0; count < 2; count++) {
+          const { streams, skipped } = await restore(client, BACKUP, { run: 1 })
+
+          expect([streams.map(({ name }) => name), skipped]).to.deep.equal([['pair'], []])
+        }
+        expect(await textsOf('pair')).to.deep.equal(['one', 'two'])
+      })
+
+      it('reports no success for a run that was cut off, if the stream needs another recovery', async () => {
+        await (await client.openStream('pair')).remove({ graceMs: 0 })
+        await eventually('it is purged', async () => (await client.listRemoved()).length === 0)
+        await restore(client, BACKUP, { run: 1, streams: ['pair'] })
+        client = await cluster.operator()
+        await (await client.openStream('pair')).append('three')
+        await loseCopy()
+        const report = await restore(client, BACKUP, { run: 2 })
+
+        expect([report.moment, skippedIn(report)]).to.deep.equal([undefined, ['pair']])
+        expect(await textsOf('pair')).to.deep.equal(['one', 'three'])
+      })
+    })
   })
 
   it('brings back all partitions of a purged stream, although its last run lacks one', async () => {
@@ -323,6 +433,16 @@ describe('a backup', () => {
         expect(await textsOf('jobs')).to.deep.equal(['one', 'two'])
       })
     }
+
+    it('does not finish a restore without the archive with which it began', async () => {
+      await replaceCluster({ hasArchive: true })
+      store.objects.delete('runs/000002.json')
+      await restore(client, BACKUP, { archive: ARCHIVE, streams: ['jobs'] })
+
+      expect(await failureOf(restore(client, BACKUP))).to.be.instanceOf(InvalidArgumentError)
+        .with.property('message').that.includes('has given jobs more blocks than this one would take from run 1')
+      expect((await restore(client, BACKUP, { archive: ARCHIVE })).skipped).to.deep.equal([])
+    })
 
     it('reports no success for a run if the archive continues a restore that has cut it off', async () => {
       await replaceCluster({ hasArchive: true })

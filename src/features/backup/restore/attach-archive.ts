@@ -118,7 +118,8 @@ function heightOf (source: ArchiveSource, number: number): number {
  */
 export async function erasedSince (
   { name, cut, listed }: RecoveryPlan,
-  source: ArchiveSource
+  source: ArchiveSource,
+  run: number
 ): Promise<HeightRange[]> {
   const { number: newest, firstKept } = cut.segment.descriptor
   const recovery = listed == null ? undefined : recoveryOf(listed)
@@ -134,7 +135,7 @@ export async function erasedSince (
   const hasIntactCopy = [...cut.copies].some(([other, copy]) => other !== source && copy?.certificate != null)
   if (cut.isLocked && !isCutOff && erased.at(-1)!.length > 0 && !hasIntactCopy) {
     throw new InvalidArgumentError(
-      `it was locked after the backup, and data of its last segment was erased, so nodes wouldn't accept that segment. Restore it without --archive, which keeps the blocks of the backup: catenary restore DIRECTORY --stream ${name}. To see the later ones: catenary read ${name} --archive URL`
+      `it was locked after the backup, and data of its last segment was erased, so nodes wouldn't accept that segment. Restore it without --archive, which keeps the blocks of the backup: catenary restore DIRECTORY --stream ${name} --run ${run}. To see the later ones: catenary read ${name} --archive URL`
     )
   }
 

@@ -3,43 +3,43 @@
  * came from an earlier run than a group that writes to it, the group wouldn't repeat the work that the stream lacks.
  */
 import { InvalidArgumentError } from '../../../base/errors.js'
-import { kindOf, parentOf } from '../../../chain/index.js'
-import { partOf } from '../../../cluster/state/catalog-state.js'
-import { members } from '../../../cluster/state/members.js'
-import { recoveries } from '../../../cluster/state/recoveries.js'
+import { parentOf } from '../../../chain/index.js'
 import { namedStreams } from '../sources/catalog-replay.js'
-import { holesOf, lastBlockOf } from '../folder/manifest.js'
+import { holesOf } from '../folder/manifest.js'
 import { awaitsRestore } from './added-partitions.js'
+import { predatesRestore } from './compare-with-run.js'
 import { streamIn } from './runs.js'
 import type { CatalogState } from '../../../cluster/state/catalog-state.js'
 import type { Manifest } from '../folder/manifest.js'
 import type { Runs } from './runs.js'
-import type { RestoreOptions } from './types.js'
 
 /**
  * Chooses the run for streams that keep their ids.
  *
  * @param runs - with the newest run chosen
- * @throws {InvalidArgumentError} if no run has all streams, or an interrupted restore has used another run
+ * @throws {InvalidArgumentError} if no run has all streams
  */
 export async function runToRecover (
   runs: Runs,
   state: CatalogState,
-  { streams: names, archive }: Pick<RestoreOptions, 'streams' | 'archive'>
+  names: readonly string[] | undefined
 ): Promise<Runs> {
-  const { catalog, missing = [] } = runs.chosen
-  // A restore that skips some streams ends with a run of the new nodes, which lacks those streams.
-  const isOfWholeCluster = catalog.end <= (partOf(state, members).restoredAt ?? 0) ||
-    namedStreams(state).some(named => missing.includes(named.name) && awaitsRestore(state, named))
-  if (isOfWholeCluster) {
-    const chosen = await runOfAll(runs)
-    await checkContinued(chosen, state, archive != null)
-    return chosen
+  if (isOfWholeCluster(runs.chosen, state)) {
+    return await runOfAll(runs)
   }
 
   // The intact streams of a running cluster stay in the present, so an earlier run for all streams would only lose
   // more.
   return names == null ? runs : await runOfNamed(runs, names)
+}
+
+/** Returns true if the cluster was restored, and its backup has no later run with the streams that it has lost. */
+export function isOfWholeCluster (newest: Manifest, state: CatalogState): boolean {
+  const { missing = [] } = newest
+
+  // A restore that skips some streams ends with a run of the new nodes, which lacks those streams.
+  return predatesRestore(newest, state) ||
+    namedStreams(state).some(named => missing.includes(named.name) && awaitsRestore(state, named))
 }
 
 /** Like `runToRecover`, for copies. */
@@ -88,32 +88,4 @@ function noWholeRun (run: number, missing: readonly string[]): InvalidArgumentEr
   return new InvalidArgumentError(
     `Nothing was restored, because no run of the backup has all streams: run ${run} lacks ${names}. To restore it anyway, pass --run ${run}. What it lacks then comes from an earlier run or stays empty, and groups and pipelines don't repeat the work that is lost there`
   )
-}
-
-/** Refuses to finish a cluster's restore with another run than the one that it began with. */
-async function checkContinued (runs: Runs, state: CatalogState, hasArchive: boolean): Promise<void> {
-  const { restoredAt = 0 } = partOf(state, members)
-  if (runs.chosen.catalog.end > restoredAt) {
-    return // The restore was finished, and the new nodes were backed up.
-  }
-  const ends = new Map(runs.chosen.streams.map(({ id, end }) => [id, end]))
-  for (const { name, stream } of namedStreams(state)) {
-    const { all, last } = partOf(state, recoveries).get(stream) ?? {}
-    const cut = last != null && all!.at(-1)!.height > restoredAt ? last.recovery.cut : undefined
-    if (cut == null || cut === (ends.get(stream) ?? 0) || kindOf(name).backup === 'omit') {
-      continue
-    }
-    const used = await runs.find(one => one.catalog.end <= restoredAt && streamIn(one, stream)?.end === cut)
-    if (used == null) {
-      continue
-    }
-    // If a later run ends with a seal, the archive may have led to the same cut. The stream's plan finds that out.
-    const endsWithSeal = lastBlockOf(streamIn(used, stream)!)?.segment !== last!.recovery.segment
-    const mayBeFromArchive = hasArchive && kindOf(name).isArchived && used.run > runs.chosen.run && endsWithSeal
-    if (!mayBeFromArchive) {
-      throw new InvalidArgumentError(
-        `Nothing more was restored, because an earlier restore has taken ${name} from run ${used.run}, and this one would use run ${runs.chosen.run}. Pass the --run with which the restore began`
-      )
-    }
-  }
 }

@@ -26,15 +26,16 @@ import { inParallel } from '../../../base/in-parallel.js'
 import { ArchiveSource } from '../sources/archive-source.js'
 import { awaitsRestore, findAdditions } from './added-partitions.js'
 import { archivedPartOf, erasedSince } from './attach-archive.js'
-import { streamIn } from './runs.js'
+import { compareWithRun, predatesRestore } from './compare-with-run.js'
 import { stagesOf } from './stages.js'
-import type { Descriptor, Height, HeightRange, Settings, Signer, StreamId } from '../../../chain/index.js'
+import type { Descriptor, HeightRange, Settings, Signer, StreamId } from '../../../chain/index.js'
 import type { RecoveryPlan, SigningOptions, Survey } from '../../../client/admin/recover.js'
 import type { RecoverySource } from '../../../client/admin/stream-source.js'
 import type { CatalogState } from '../../../cluster/state/catalog-state.js'
 import type { ArchiveSourceOptions } from '../sources/archive-source.js'
 import type { Manifest } from '../folder/manifest.js'
 import type { Additions, Unnamed } from './added-partitions.js'
+import type { Difference } from './compare-with-run.js'
 import type { Found, Runs } from './runs.js'
 import type { PlannedStream, RestoredStream, Restoring, SkippedStream, StreamPart } from './types.js'
 import type { NamedStream } from '../../../cluster/state/streams.js'
@@ -173,17 +174,17 @@ async function planStage (
         const { isNeeded, ...step } = await stepOf(restoring, { ...candidate, ...part }, state, added)
         const recovery = step.plan.needs === 'nothing' ? step.plan.recovery : undefined
         const isRepeated = recovery != null && recoverer.isRecent(recovery)
-        const reason = whyCutEarlier(step)
-        if (reason != null && (isNeeded || isRepeated)) {
-          skipped.push({ name, reason })
-        }
-        const whyAhead = isNeeded || isRepeated ? await whyCutLater(restoring, step, state) : undefined
-        if (whyAhead != null) {
-          ahead.push({ name, reason: whyAhead })
+        // The restore of a whole cluster may be continued at any time, so all its streams are compared.
+        const difference = isNeeded || isRepeated || predatesRestore(runs.chosen, state)
+          ? await compareWithRun(step, runs.chosen, state, signal)
+          : undefined
+        if (difference != null) {
+          const differing = difference.isAhead ? ahead : skipped
+          differing.push({ name, reason: reasonOf(difference, step.planned.run ?? runs.chosen.run) })
         }
         if (isNeeded) {
           steps.push(step)
-        } else if (isRepeated && reason == null && whyAhead == null) {
+        } else if (isRepeated && difference == null) {
           repeated.push({ ...part, recovery, missing: [] })
         }
       } catch (err) {
@@ -211,54 +212,41 @@ async function planStage (
   return { steps: unique, repeated, skipped, purged }
 }
 
+function reasonOf ({ isAhead, cut }: Difference, run: number): string {
+  return isAhead
+    ? `an earlier restore has kept its blocks below height ${cut}, so it can't go back to run ${run}. To get that state as a copy, pass --prefix`
+    : `an earlier restore or recovery has cut it at height ${cut}, so it doesn't get the later blocks of run ${run}. To get them as a copy, pass --prefix`
+}
+
 /**
- * Returns why a stream doesn't get all blocks of its run; undefined if it does. A recovery can't be undone, so a
- * restore of a later run doesn't bring back what an earlier restore has cut off.
+ * Refuses to finish a cluster's restore with other blocks than those that it began with.
+ *
+ * @throws {InvalidArgumentError} if a stream that is already restored differs from the chosen run
  */
-function whyCutEarlier (step: Step): string | undefined {
-  const { found, archive } = step
-  // The archive may continue the history of a recovery that a former cluster has made after the run.
-  const cut = Math.min(cutSinceRun(step) ?? Infinity, archive?.source.recoveredAt ?? Infinity)
-  if (found == null || found.backedUp.end <= cut) {
-    return undefined
-  }
-
-  return `an earlier restore or recovery has cut it at height ${cut}, so it doesn't get the later blocks of run ${found.manifest.run}. To get them as a copy, pass --prefix`
-}
-
-/** Returns why a stream doesn't go back to its run: it was restored from a later run. */
-async function whyCutLater (
-  { runs, options }: Restoring,
-  step: Step,
-  state: CatalogState
-): Promise<string | undefined> {
-  const { found, archive } = step
-  const cut = cutSinceRun(step)
-  const isOfWholeCluster = runs.chosen.catalog.end <= (partOf(state, members).restoredAt ?? 0)
-  // Without a named run, `runToRecover` has already checked the cuts, except those that may be from the archive.
-  const isUnchecked = options.run != null || (archive != null && isOfWholeCluster)
-  if (!isUnchecked || found == null || cut == null || cut <= found.backedUp.end) {
-    return undefined
-  }
-  // The archive continues the stream beyond its run, and may end at the same height as a later run.
-  if (archive?.source.hasSegmentEndingAt(cut) === true) {
-    return undefined
-  }
-  const used = await runs.find(one => streamIn(one, found.backedUp.id)?.end === cut)
-
-  return used &&
-    `an earlier restore or recovery has kept its blocks of run ${used.run}, so it can't go back to run ${found.manifest.run}. To get that state as a copy, pass --prefix`
-}
-
-/** Returns the height at which a stream was cut by its last recovery; undefined if its run has that recovery. */
-function cutSinceRun ({ plan, found }: Step): Height | undefined {
-  if (plan.needs === 'signing') {
-    return undefined
-  }
-  const recovery = plan.needs === 'serving' ? plan.signed.recovery : plan.recovery
-  const isInRun = found?.backedUp.recoveries?.some(({ id }) => id === recovery?.id) === true
-
-  return isInRun ? undefined : recovery?.cut
+export async function checkContinued (restoring: Restoring, state: CatalogState): Promise<void> {
+  const { runs: { chosen }, signal } = restoring
+  const { restoredAt = 0 } = partOf(state, members)
+  const restored = namedStreams(state).filter(named => named.height < restoredAt && !awaitsRestore(state, named))
+  await inParallel(await candidates(restoring, restored), STREAMS_AT_ONCE, async candidate => {
+    const { name, stream, found } = candidate
+    // Most streams end exactly where the run does, and need no plan to show that.
+    if (partOf(state, recoveries).get(stream)?.last.recovery.cut === (found?.backedUp.end ?? 0)) {
+      return
+    }
+    let difference: Difference | undefined
+    try {
+      const step = await stepOf(restoring, { ...candidate, partOf: name }, state, [])
+      difference = await compareWithRun(step, chosen, state, signal)
+    } catch (err) {
+      skippedBy(err, name, signal) // The stream's own stage reports the failure.
+    }
+    if (difference != null) {
+      const amount = difference.isAhead ? 'more' : 'fewer'
+      throw new InvalidArgumentError(
+        `Nothing more was restored, because an earlier restore has given ${name} ${amount} blocks than this one would take from run ${chosen.run}. Pass the --run and the --archive with which the restore began. To continue anyway, pass --run ${chosen.run}`
+      )
+    }
+  })
 }
 
 /** @throws {InvalidArgumentError} if no key may sign a recovery, or the archive lacks data and that isn't accepted */
@@ -370,8 +358,7 @@ async function stepOf (
   // groups are current, so nothing is rolled back. The last condition is true if the catalog was restored from this run
   // or a later one. It lets a repeated restore end the stream where the interrupted restore did.
   const isRolledBack = listed == null ? !isPurged : awaitsRestore(state, listed) ||
-    ((found != null || listed.hasReturned === true) &&
-      (found?.manifest ?? chosen).catalog.end <= (partOf(state, members).restoredAt ?? 0))
+    ((found != null || listed.hasReturned === true) && predatesRestore(found?.manifest ?? chosen, state))
   const keepsTorn = [name, stream, candidate.partOf, whole].some(one => acceptTorn.includes(one))
   const limits = {
     partitions,
@@ -395,7 +382,7 @@ async function stepOf (
   const isOfOtherRun = chosen.missing?.includes(name) === true || (found != null && found.manifest.run !== chosen.run)
   const isOfOtherMoment = !isRolledBack || options.streams != null || isOfOtherRun
   const archived = archive && await archivedPartOf(plan, archive.source, archive.backupHas)
-  const erased = archive == null ? [] : await erasedSince(plan, archive.source)
+  const erased = archive == null ? [] : await erasedSince(plan, archive.source, chosen.run)
   const isNeeded = action !== 'complete' || erased.length > 0 || await lacksSegments(restoring, plan)
   const trimmedBytes = isKept || !isNeeded || found == null
     ? 0
@@ -456,7 +443,7 @@ async function unlistedHistoryOf (
       const isListed = inChain.length === listed.length && inChain.every(({ id }, index) => id === listed[index]!.id)
       if (staysLocked && !isListed) {
         throw new InvalidArgumentError(
-          "it is locked, and has had other recoveries than the catalog lists, so nodes wouldn't accept it. Restore it without --archive, or from another run. To get a run's blocks as a copy, pass --prefix"
+          "it is locked, and has had other recoveries than the catalog lists, so nodes wouldn't accept it. Restore it with --run and without --archive, or from another run. To get a run's blocks as a copy, pass --prefix"
         )
       }
       return isListed ? undefined : inChain

@@ -11,9 +11,10 @@ import { clusterWithRights } from '../copy/check-rights.js'
 import { holesOf, lackedBy, timelineOf } from '../folder/manifest.js'
 import { Pace } from '../copy/pace.js'
 import { checkNotDrill, takeOver } from './attach-archive.js'
-import { runToCopy, runToRecover } from './choose-run.js'
+import { isOfWholeCluster, runToCopy, runToRecover } from './choose-run.js'
+import { predatesRestore } from './compare-with-run.js'
 import { copyStreams } from './copy.js'
-import { planRestore } from './plan.js'
+import { checkContinued, planRestore } from './plan.js'
 import { StageRecoverer } from './recover.js'
 import { Runs } from './runs.js'
 import type { OptionTable } from '../../../base/options.js'
@@ -69,7 +70,7 @@ const RESTORE_OPTIONS = new Options(
  *   it lacks a named stream, a stream accepts none of the given recovery keys, a copy's name is taken, the archive
  *   lacks erased data without `acceptErased`, or a test of the restore would take the archive over without `takeOver`
  * @throws {InvalidArgumentError} without `run`, if no run has all streams, an interrupted restore has used another
- *   run, or the former nodes were backed up after the catalog was restored
+ *   run or archive, or the former nodes were backed up after the catalog was restored
  * @throws {InvalidBackupError} if the manifest, or a file that is to be copied, is damaged
  * @throws {NotAllowedError} unless the client's key has the right `operate`
  */
@@ -122,7 +123,10 @@ export async function restore (
     await checkNotOvertaken({ ...restoring, runs: opened })
   }
   const state = await currentCatalog(client, cluster, signal)
-  const runs = chosen == null ? await runToRecover(opened, state, options) : opened
+  const runs = chosen == null ? await runToRecover(opened, state, options.streams) : opened
+  if (chosen == null && isOfWholeCluster(opened.chosen, state) && predatesRestore(runs.chosen, state)) {
+    await checkContinued({ ...restoring, runs }, state)
+  }
   const known = await describeRun(runs, opened.chosen)
 
   return withTrueMoment(await restoreInPlace({ ...restoring, runs }, state, known, directory))

@@ -16,7 +16,6 @@ import {
   toHex,
   namedBySeal,
   partitionCountOf,
-  recoveryOf,
   restOfFrame,
   verifySeal
 } from '../../../chain/index.js'
@@ -66,8 +65,6 @@ export class ArchiveSource implements RecoverySource {
    * out
    */
   cutOffEnd: Height = 0
-  /** the height at which a recovery in the archive has cut the backup's open segment; undefined if none has */
-  recoveredAt: Height | undefined
   /**
    * Only has entries if `transactionsEnd` leaves segments out. It then lists the blocks of the first omitted segment
    * that the backup has, but whose data the archive lacks because they were erased after the backup.
@@ -122,8 +119,6 @@ export class ArchiveSource implements RecoverySource {
       await source.#endBeforeTransactions(options.transactionsEnd, backedUp)
     }
     await source.#endWithObject(options, backedUp)
-    const next = source.#seals[backedUp]
-    source.recoveredAt = next && recoveryOf(next)?.cut
 
     return source
   }
@@ -156,11 +151,6 @@ export class ArchiveSource implements RecoverySource {
 
   numberOf (segment: SegmentId): number | undefined {
     return this.#numbers.get(segment)
-  }
-
-  /** Returns true if a sealed segment ends at this height in the history that this source follows. */
-  hasSegmentEndingAt (height: Height): boolean {
-    return this.#seals.some(({ certificate }) => certificate.end === height)
   }
 
   /** Returns true if a segment has a valid object. It only reads the object if no node has verified it before. */

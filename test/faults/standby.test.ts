@@ -9,7 +9,7 @@ import {
 } from '../../src/base/errors.js'
 import { BlockKind, Codec } from '../../src/chain/index.js'
 import { BackupFolder } from '../../src/features/backup/folder/backup-folder.js'
-import { listBackupRuns, restore, verifyBackup } from '../../src/features/backup/index.js'
+import { backup, listBackupRuns, restore, verifyBackup } from '../../src/features/backup/index.js'
 import { restoreCluster } from '../../src/features/backup/node/restore-cluster.js'
 import { collect } from '../client/support.js'
 import { Bank } from '../cluster/bank.js'
@@ -237,6 +237,21 @@ describe('a standby', () => {
       expect(await entryOf('other')).to.equal(undefined)
       await promote()
       expect(await textsOf('orders')).to.deep.equal(['first'])
+    })
+
+    it('follows a locked stream that was purged and restored without its lock between two runs', async () => {
+      const { run } = await backup(client, BACKUP)
+      await orders.lock()
+      await follow({ everyMs: 60_000 })
+      await orders.remove({ graceMs: 0 })
+      await eventually('it is purged', async () => (await client.listRemoved()).length === 0)
+      await restore(client, BACKUP, { run, streams: ['orders'] })
+      client = await cluster.operator()
+      await (await client.openStream('orders')).append({ value: 'second' })
+      await standby.finish()
+      await promote()
+
+      expect(await textsOf('orders')).to.deep.equal(['first', 'second'])
     })
 
     it('reports the old moment while the bucket or the cluster is unreachable, and then continues', async () => {

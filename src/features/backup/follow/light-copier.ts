@@ -3,13 +3,14 @@ import { withDeadline } from '../../../base/deadline.js'
 import { StreamUnavailableError } from '../../../base/errors.js'
 import { partOf } from '../../../cluster/state/catalog-state.js'
 import { members } from '../../../cluster/state/members.js'
+import { streams } from '../../../cluster/state/streams.js'
 import { applyNew, namedStreams } from '../sources/catalog-replay.js'
 import { inCutOrder } from '../copy/cut-order.js'
 import { holesOf, lastBlockOf } from '../folder/manifest.js'
 import { AFTER_REHEARSAL_MS, RunCopier } from '../copy/run-copier.js'
 import { endCut, startIn } from '../copy/stream-cut.js'
 import { LIGHT_PATIENCE_MS, ShardReports } from './shard-reports.js'
-import type { DescribedSegment, StreamId } from '../../../chain/index.js'
+import type { DescribedSegment, Height, StreamId } from '../../../chain/index.js'
 import type { Partition } from '../../../client/partition.js'
 import type { DescribedEnd } from '../copy/copy-compacted.js'
 import type { CopiedRun } from '../copy/cut-order.js'
@@ -33,6 +34,8 @@ export interface FollowedStream {
   readonly segment: DescribedSegment
   /** true if the copy ends with that segment's seal. The segment's shards may know nothing of later blocks then */
   readonly isSealed: boolean
+  /** the height at which the catalog had named the stream when it was cut. It changes if a purged stream returns */
+  readonly namedAt: Height | undefined
 }
 
 export interface LightCopierOptions extends RunCopierOptions {
@@ -44,7 +47,7 @@ export interface LightCopierOptions extends RunCopierOptions {
   readonly missed: ReadonlySet<string>
 }
 
-type NewEnd = DescribedEnd & { readonly segment: DescribedSegment }
+type NewEnd = DescribedEnd & Pick<FollowedStream, 'segment' | 'namedAt'>
 type LightCut = NewEnd | FollowedStream
 
 /** Performs a run that only cuts and copies the streams whose shards report a change. */
@@ -97,8 +100,19 @@ export class LightCopier extends RunCopier {
   }
 
   async #readCatalog (): Promise<void> {
-    const { catalog, state } = this.#options
+    const { catalog, state, followed } = this.#options
     await this.#within(CLUSTER_PATIENCE_MS, catalog.name, async signal => await applyNew(catalog, state, signal))
+    // A stream that was purged and restored may have another history, even if it was locked.
+    for (const [id, { namedAt }] of followed) {
+      const current = this.#namedAt(id)
+      if (current != null && current !== namedAt) {
+        followed.delete(id)
+      }
+    }
+  }
+
+  #namedAt (id: StreamId): Height | undefined {
+    return partOf(this.#options.state, streams).byId.get(id)?.height
   }
 
   async #copyCatalog (): Promise<BackedUpStream> {
@@ -169,6 +183,7 @@ export class LightCopier extends RunCopier {
   /** Returns the function that determines where a stream ends in this run. */
   async #prepare (id: StreamId, signal: AbortSignal): Promise<(signal: AbortSignal) => Promise<NewEnd>> {
     const { client, followed, known, holds, isFirst } = this.#options
+    const namedAt = this.#namedAt(id)
     const stream = followed.get(id)?.partition ?? await client.openPartition(id, { signal })
     const { genesis } = stream
     if (genesis == null) {
@@ -196,7 +211,7 @@ export class LightCopier extends RunCopier {
       hasSilentShard
     }
 
-    return async signal => ({ ...await endCut(begun, known.get(id), signal), descriptor, segment })
+    return async signal => ({ ...await endCut(begun, known.get(id), signal), descriptor, segment, namedAt })
   }
 
   /** The client would only give a stalled master up after a timeout, which is longer than a light run waits. */
@@ -223,12 +238,12 @@ export class LightCopier extends RunCopier {
     return entries
   }
 
-  async #remember ({ stream: partition, segment }: NewEnd, entries: readonly BackedUpStream[]): Promise<void> {
+  async #remember ({ stream: partition, segment, namedAt }: NewEnd, entries: readonly BackedUpStream[]): Promise<void> {
     const { folder, followed } = this.#options
     const last = lastBlockOf(entries[0]!)
     const isSealed = last != null &&
       (await folder.files(partition.id)).sealed(segment.descriptor.number, last.hash) != null
-    followed.set(partition.id, { partition, entries, segment, isSealed })
+    followed.set(partition.id, { partition, entries, segment, isSealed, namedAt })
   }
 
   /** @throws {StreamUnavailableError} if `work` takes too long */

@@ -3,7 +3,11 @@ import { readFile } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { resolveLocation } from '../../features/archive/store/open-store.js'
 import { isGone } from '../../features/backup/sources/catalog-replay.js'
-import { laterPartitionsInBackup, recordsInBackup } from '../../features/backup/sources/records-in-backup.js'
+import {
+  laterPartitionsInBackup,
+  openBackupOf,
+  recordsInBackup
+} from '../../features/backup/sources/records-in-backup.js'
 import { CatenaryError, NotAllowedError } from '../../base/errors.js'
 import { joined } from '../../chain/heights.js'
 import { fromText } from '../../chain/index.js'
@@ -28,6 +32,7 @@ import { formatCount, formatTime } from '../syntax/sizes.js'
 import { UsageError } from '../syntax/usage-error.js'
 import { selectHeaderOption, whereOf } from '../options/record-selection.js'
 import { selectionOf } from '../../client/selection.js'
+import type { BackupFolder } from '../../features/backup/folder/backup-folder.js'
 import type { Selector } from '../../chain/records/selector.js'
 import type { SelectionArguments } from '../options/record-selection.js'
 import type { Height, StreamId } from '../../chain/index.js'
@@ -358,6 +363,7 @@ async function blocksIn (
   }
 
   const found: SelectedBlocks[] = []
+  let folder: BackupFolder | undefined
   for (const stream of (await client.openStream(name, { signal })).partitions) {
     if (stream.settings.content !== 'records') {
       const flag = key == null ? '--header' : '--record-key'
@@ -372,16 +378,15 @@ async function blocksIn (
     const recoveries = descriptor.lastRecovery == null ? [] : await stream.parts.first.recoveries({ signal })
     const gaps = recoveries.map(({ cut, resumeAt }) => ({ from: cut, to: resumeAt }))
     const ranges = joined([{ from: 0, to: below }, ...gaps].filter(({ from, to }) => from < to))
-    const inBackup = ranges.length === 0 || backup == null ? [] : await recordsInBackup(resolveLocation(cwd, backup), {
-      cluster: await clusterOf(client, signal),
-      stream: stream.id,
-      selector,
-      ranges
-    }, signal)
+    let inBackup: Awaited<ReturnType<typeof recordsInBackup>> = []
+    if (backup != null && ranges.length > 0) {
+      folder ??= await openBackupOf(await clusterOf(client, signal), resolveLocation(cwd, backup))
+      inBackup = await recordsInBackup(folder, { stream: stream.id, selector, ranges }, signal)
+    }
     const trimmed = inBackup.filter(({ height }) => height < below)
     let cutOff = inBackup.length - trimmed.length
-    if (backup != null && gaps.length > 0 && stream.settings.partition == null) {
-      cutOff += await countInLostPartitions(client, resolveLocation(cwd, backup), { stream, selector }, signal)
+    if (folder != null && gaps.length > 0 && stream.settings.partition == null) {
+      cutOff += await countInLostPartitions(client, folder, { stream, selector }, signal)
     }
     // an erased record has no key any longer, so the copies of all erased ones are wanted
     const erased = derived ? rangesOfErasures(dueOf(await stream.erasures.summary({ signal }))) : []
@@ -403,11 +408,11 @@ async function blocksIn (
  */
 async function countInLostPartitions (
   client: Client,
-  backup: string,
+  backup: BackupFolder,
   { stream, selector }: { readonly stream: Stream, readonly selector: Selector },
   signal: AbortSignal
 ): Promise<number> {
-  const search = { cluster: await clusterOf(client, signal), selector, ranges: [{ from: 0, to: Infinity }] }
+  const search = { selector, ranges: [{ from: 0, to: Infinity }] }
   let count = 0
   for (const partition of await laterPartitionsInBackup(backup, stream.id)) {
     try {

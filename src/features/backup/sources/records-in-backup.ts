@@ -11,28 +11,33 @@ import type { Height, HeightRange, StreamId } from '../../../chain/index.js'
 import type { BackedUpStream, Manifest } from '../folder/manifest.js'
 
 export interface BackupSearch {
-  readonly cluster: StreamId
   readonly stream: StreamId
   readonly selector: Selector
   /** the heights whose records the cluster no longer has, ascending */
   readonly ranges: readonly HeightRange[]
 }
 
-/**
- * Returns the heights and tokens of a stream's records that match a selector and lie within the ranges,
- * ascending. It searches all runs of a backup.
- *
- * @throws {InvalidBackupError} {@link InvalidArgumentError} if the backup is of another cluster
- */
-export async function recordsInBackup (
-  directory: string,
-  { cluster, stream, selector, ranges }: BackupSearch,
-  signal: AbortSignal
-): Promise<Array<{ readonly height: Height, readonly token: string }>> {
+/** @throws {InvalidBackupError} {@link InvalidArgumentError} if the backup is of another cluster */
+export async function openBackupOf (cluster: StreamId, directory: string): Promise<BackupFolder> {
   const folder = await BackupFolder.open(directory)
   if (folder.cluster !== cluster) {
     throw new InvalidArgumentError(`the backup is of cluster ${folder.cluster}, not of ${cluster}`)
   }
+
+  return folder
+}
+
+/**
+ * Returns the heights and tokens of a stream's records that match a selector and lie within the ranges,
+ * ascending. It searches all runs of a backup.
+ *
+ * @throws {InvalidBackupError} naming a damaged file
+ */
+export async function recordsInBackup (
+  folder: BackupFolder,
+  { stream, selector, ranges }: BackupSearch,
+  signal: AbortSignal
+): Promise<Array<{ readonly height: Height, readonly token: string }>> {
   const found = new Map<Height, string>()
   const isSelected = (data: Uint8Array): boolean => matches(selector, new RecordTerms(data))
   // A segment is identified by its last hash. Its heights wouldn't do: a later run may have blocks at heights that an
@@ -61,8 +66,7 @@ export async function recordsInBackup (
 }
 
 /** Returns the ids of a stream's partitions after the first one, from all runs of a backup. */
-export async function laterPartitionsInBackup (directory: string, stream: StreamId): Promise<StreamId[]> {
-  const folder = await BackupFolder.open(directory)
+export async function laterPartitionsInBackup (folder: BackupFolder, stream: StreamId): Promise<StreamId[]> {
   const found = new Set<StreamId>()
   for (const run of await folder.runs()) {
     const { streams = [] } = await folder.manifestIfKept(run) ?? {}

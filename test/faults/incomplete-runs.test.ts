@@ -477,14 +477,25 @@ describe('a backup', () => {
       expect(await restore(client, BACKUP, options)).to.deep.include({ skipped: [], damage: [] })
     }
 
-    beforeEach(async () => {
-      await start(1, { hasArchive: true })
+    /** Restores the cluster with its archive, and removes all traces of that restore from the backup. */
+    async function recoverInArchive (skip = 0): Promise<void> {
+      const before = new Map(store.objects)
+      await restoreAgain({ archive: ARCHIVE, skip })
+      await appendSealed('three')
+      store.objects.clear()
+      before.forEach((object, key) => store.objects.set(key, object))
+    }
+
+    async function startArchiving (level?: number): Promise<void> {
+      await start(1, { hasArchive: true, level })
       unmountArchive = mountStore(ARCHIVE, cluster.world.bucket.memory)
       await client.cluster.archive.enable()
       await (await client.createStream('jobs')).append('one')
       await backup(client, BACKUP)
       await appendSealed('two')
-    })
+    }
+
+    beforeEach(async () => await startArchiving())
     afterEach(() => {
       unmountArchive()
     })
@@ -517,15 +528,45 @@ describe('a backup', () => {
     })
 
     it('continues a recovery that only the archive has', async () => {
-      const before = new Map(store.objects)
-      await restoreAgain({ archive: ARCHIVE })
-      await appendSealed('three')
-      store.objects.clear()
-      before.forEach((object, key) => store.objects.set(key, object))
+      await recoverInArchive()
       await restoreAgain({ archive: ARCHIVE })
 
       expect(await textsOf('jobs')).to.deep.equal(['one', 'two', 'three'])
       expect(await client.recoveriesOf('jobs')).to.have.length(2)
+    })
+
+    it('does not replace a restored stream with a history in the archive that has greater heights', async () => {
+      await recoverInArchive(1e12)
+      await restoreAgain({})
+      await (await client.openStream('jobs')).append('four')
+      const { skipped } = await restore(client, BACKUP, { run: 1, archive: ARCHIVE })
+
+      expect(skipped.map(({ name }) => name)).to.deep.equal(['jobs'])
+      expect(skipped[0]!.reason).to.include('already continue')
+      await restoreAgain({ run: (await backup(client, BACKUP)).run })
+      expect(await textsOf('jobs')).to.deep.equal(['one', 'four'])
+    })
+
+    it('plans no recovery after one that only the archive has, until the cluster has level 3', async () => {
+      unmountArchive()
+      unmount()
+      await cluster.stop()
+      await startArchiving(2)
+      await recoverInArchive()
+      await replaceCluster({ hasArchive: true })
+      const planned: string[] = []
+      const { skipped } = await restore(client, BACKUP, {
+        archive: ARCHIVE,
+        onPlan: ({ streams }) => {
+          planned.push(...streams.map(({ name }) => name))
+        }
+      })
+
+      expect([planned, skipped.map(({ name }) => name)]).to.deep.equal([[], ['jobs']])
+      expect(skipped[0]!.reason).to.include('catenary cluster upgrade')
+      await client.cluster.upgrade()
+      expect((await restore(client, BACKUP, { archive: ARCHIVE })).skipped).to.deep.equal([])
+      expect(await textsOf('jobs')).to.deep.equal(['one', 'two', 'three'])
     })
   })
 })

@@ -1,11 +1,13 @@
 /** Finds out what a restore has to do for each stream. It changes nothing. */
 import { mayTrimBefore } from '../../../actors/sealed/retention.js'
 import { CatenaryError, InvalidArgumentError, InvalidBackupError, NotAllowedError } from '../../../base/errors.js'
+import { whyAbove } from '../../../base/level.js'
 import {
   compareNames,
   fromBase64,
   hashToId,
   kindOf,
+  namedBySeal,
   parentOf,
   partitionCountOf,
   partitionName,
@@ -13,7 +15,7 @@ import {
   totalsAfter,
   wholeNameOf
 } from '../../../chain/index.js'
-import { partOf } from '../../../cluster/state/catalog-state.js'
+import { levelOf, partOf } from '../../../cluster/state/catalog-state.js'
 import { erasures } from '../../../cluster/state/erasures.js'
 import { members } from '../../../cluster/state/members.js'
 import { partitionCount } from '../../../cluster/state/partitions.js'
@@ -46,6 +48,8 @@ import type { NamedStream } from '../../../cluster/state/streams.js'
  */
 export const STREAMS_AT_ONCE = 8
 const RANGES_NAMED = 20
+/** the level from which a recovery can replace the catalog's list of a stream's recoveries */
+const OTHER_HISTORY_LEVEL = 3
 
 export interface Step {
   readonly planned: PlannedStream
@@ -420,14 +424,15 @@ async function stepOf (
  * differs from that list. The archive can have a recovery from after the backup, and an earlier run or the archive can
  * have a history that a listed recovery has cut off.
  *
- * @throws {InvalidArgumentError} if such a stream is locked, because only a new recovery can correct the list
+ * @throws as `checkMayChangeHistory`
  */
 async function unlistedHistoryOf (
-  { needs, stream, cut }: RecoveryPlan,
+  plan: RecoveryPlan,
   backups: readonly RecoverySource[],
   state: CatalogState,
   signal: AbortSignal
 ): Promise<SigningOptions['earlier']> {
+  const { needs, stream, cut } = plan
   const { segment, descriptor: { number } } = cut.segment
   const staysLocked = needs === 'nothing' && cut.isLocked
   if (needs !== 'signing' && !staysLocked) {
@@ -441,17 +446,52 @@ async function unlistedHistoryOf (
     if (last != null && hashToId(last.certificate.hash) === segment) {
       const inChain = seals.flatMap(seal => recoveryOf(seal) ?? []).map(({ id, number }) => ({ id, number }))
       const isListed = inChain.length === listed.length && inChain.every(({ id }, index) => id === listed[index]!.id)
-      if (staysLocked && !isListed) {
-        throw new InvalidArgumentError(
-          "it is locked, and has had other recoveries than the catalog lists, so nodes wouldn't accept it. Restore it with --run and without --archive, or from another run. To get a run's blocks as a copy, pass --prefix"
-        )
+      if (isListed) {
+        return undefined
       }
-      return isListed ? undefined : inChain
+      checkMayChangeHistory(plan, state)
+      return inChain
     }
   }
 
   // The cut is in the first segment, or in a segment of the running nodes, whose chain the catalog describes.
   return undefined
+}
+
+/**
+ * Checks that a stream may continue another history than the one that the catalog lists.
+ *
+ * @throws {InvalidArgumentError} if the stream is locked, because only a new recovery can correct the list, or if a
+ *   node already continues the listed history
+ * @throws {UpgradeNeededError} if the cluster's level is too low
+ */
+function checkMayChangeHistory (plan: RecoveryPlan, state: CatalogState): void {
+  if (plan.needs === 'nothing') {
+    throw new InvalidArgumentError(
+      "it is locked, and has had other recoveries than the catalog lists, so nodes wouldn't accept it. Restore it with --run and without --archive, or from another run. To get a run's blocks as a copy, pass --prefix"
+    )
+  }
+  // The source with the greatest heights is chosen, and a recovery that only the archive has may have skipped many.
+  if (continuesListed(plan)) {
+    throw new InvalidArgumentError(
+      'the nodes already continue it after another recovery than the archive has. Restore it without --archive'
+    )
+  }
+  const name = 'a history with other recoveries than the catalog lists'
+  const tooLow = whyAbove({ name, level: OTHER_HISTORY_LEVEL }, levelOf(state))
+  if (tooLow != null) {
+    throw tooLow
+  }
+}
+
+/** Returns true if a node has a segment from after the stream's last recovery in the catalog. */
+function continuesListed ({ stream, listed, members }: RecoveryPlan): boolean {
+  const resumeAt = (listed && recoveryOf(listed))?.resumeAt ?? Infinity
+
+  return members.some(({ newest, inspected }) => {
+    const segment = newest?.sealFrame && namedBySeal(stream, newest.sealFrame)
+    return segment != null && !inspected.wasPurged && segment.descriptor.baseHeight >= resumeAt
+  })
 }
 
 /**

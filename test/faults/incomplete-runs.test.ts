@@ -464,6 +464,51 @@ describe('a backup', () => {
     })
   })
 
+  describe('of a running cluster that has lost the only node of an archived stream', () => {
+    let unmountArchive: () => void
+
+    async function appendArchived (texts: readonly string[]): Promise<void> {
+      for (const text of texts) {
+        await (await client.openStream('jobs')).append(text)
+        await client.cluster.archive.flush()
+      }
+      await cluster.sleep(200_000)
+    }
+
+    async function loseNode (): Promise<void> {
+      const { peerId } = await cluster.masterOf(client, await client.openStream('jobs'))
+      cluster.killNode(cluster.indexOf(peerId))
+      await cluster.sleep(30_000)
+      await client.cluster.remove(peerId, { force: true, acceptLoss: true })
+      client = await cluster.operator()
+    }
+
+    beforeEach(async () => {
+      await start(3, { hasArchive: true })
+      unmountArchive = mountStore(ARCHIVE, cluster.world.bucket.memory)
+      await client.cluster.archive.enable()
+      await (await client.createStream('jobs', { replication: 1 })).append('one')
+      await backup(client, BACKUP)
+      await appendArchived(['two', 'three', 'four'])
+    })
+    afterEach(() => {
+      unmountArchive()
+    })
+
+    it('provides all segments of a run that was cut off, although the other history is archived', async () => {
+      await backup(client, BACKUP)
+      await (await client.openStream('jobs')).remove({ graceMs: 0 })
+      await cluster.sleep(120_000)
+      await restore(client, BACKUP, { run: 1, streams: ['jobs'] })
+      client = await cluster.operator()
+      await appendArchived(['five', 'six', 'seven'])
+      await loseNode()
+
+      expect((await restore(client, BACKUP, { run: 2 })).skipped).to.deep.equal([])
+      expect(await textsOf('jobs')).to.deep.equal(['one', 'two', 'three', 'four'])
+    })
+  })
+
   describe("whose catalog lists other recoveries than a stream's chain has", () => {
     let unmountArchive: () => void
 
@@ -533,6 +578,7 @@ describe('a backup', () => {
 
       expect(await textsOf('jobs')).to.deep.equal(['one', 'two', 'three'])
       expect(await client.recoveriesOf('jobs')).to.have.length(2)
+      expect((await client.recoverer.survey('jobs', new AbortController().signal)).archivedBelow).to.equal(3)
     })
 
     it('does not replace a restored stream with a history in the archive that has greater heights', async () => {

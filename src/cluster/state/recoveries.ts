@@ -60,9 +60,11 @@ export const recoveries: CatalogModule<Recoveries> = {
 
       return () => {
         for (const { earlier, ...sealed } of accepted.values()) {
+          const { stream, number } = sealed.recovery
+          const fork = earlier == null ? Infinity : forkOf(part.get(stream)?.all ?? [], earlier.recoveries)
           addRecovery(part, sealed, height, earlier?.recoveries)
           // the numbers from there on are used again
-          lowerArchivedBelow(context.part(streams), sealed.recovery.stream, sealed.recovery.number)
+          lowerArchivedBelow(context.part(streams), stream, Math.min(number, fork))
         }
       }
     }
@@ -102,6 +104,16 @@ export function addRecovery (
   const known = inChain?.map(({ id, number }) => ({ id, number, height })) ?? part.get(stream)?.all ?? []
   const earlier = known.filter(listed => listed.number < number)
   part.set(stream, { all: [...earlier, { id, number, height }], last })
+}
+
+/** Returns the number of the first segment in which two histories differ; Infinity if they have the same recoveries. */
+function forkOf (one: readonly EarlierRecovery[], other: readonly EarlierRecovery[]): number {
+  let shared = 0
+  while (shared < one.length && one[shared]!.id === other[shared]?.id) {
+    shared++
+  }
+
+  return Math.min(one[shared]?.number ?? Infinity, other[shared]?.number ?? Infinity)
 }
 
 function checked (part: Recoveries, recovered: StreamRecovered, context: ApplyContext): SealedRecovery | CatenaryError {

@@ -59,7 +59,12 @@ export class StageRecoverer {
     const writable = await this.#forEach(named, STREAMS_AT_ONCE, async step => {
       const { plan, backups, settings, signer, earlier } = step
       const lost = await leaveInArchive(restoring, step)
-      return { ...step, lost, ...await recoverer.carryOut(plan, backups, { signer, skip, settings, earlier }, signal) }
+      const recovered = await recoverer.carryOut(plan, backups, { signer, skip, settings, earlier }, signal)
+      // If a recovery changes the history, the catalog forgets which of the differing segments are archived.
+      if (earlier != null && step.archive != null) {
+        await leaveInArchive(restoring, { ...step, plan: { ...plan, ...await recoverer.survey(plan.stream, signal) } })
+      }
+      return { ...step, lost, ...recovered }
     })
 
     // Internal streams get their older segments first, because groups, tables and ids need them to load their state.

@@ -495,6 +495,15 @@ describe('a backup', () => {
       unmountArchive()
     })
 
+    it('does not cut off the archived records unless a run is named', async () => {
+      await loseNode()
+      const { skipped } = await restore(client, BACKUP)
+
+      expect(skipped.map(({ name }) => name)).to.deep.equal(['jobs'])
+      expect((await restore(client, BACKUP, { archive: ARCHIVE })).skipped).to.deep.equal([])
+      expect(await textsOf('jobs')).to.deep.equal(['one', 'two', 'three', 'four'])
+    })
+
     it('provides all segments of a run that was cut off, although the other history is archived', async () => {
       await backup(client, BACKUP)
       await (await client.openStream('jobs')).remove({ graceMs: 0 })

@@ -375,6 +375,9 @@ async function stepOf (
       throw err instanceof InvalidBackupError ? await withIntactRun(err, restoring, survey, found!) : err
     }
   )
+  if (archive == null && options.run == null) {
+    checkKeepsArchived(plan, chosen.run)
+  }
   const { recoveryKeys: named = [], settings: { retention, ...own } } = plan.cut.segment.descriptor
   // If the stream continues with more partitions, the recovery's seal marks the point at which they were added (their
   // fence). `keyIndex` and the settings that need it are then dropped. An admin must have turned them off
@@ -416,6 +419,15 @@ async function stepOf (
     signer: recoveryKeys.find(({ peerId }) => named.includes(peerId)) ?? recoveryKeys[0],
     earlier: await unlistedHistoryOf(plan, backups, state, signal),
     isNeeded
+  }
+}
+
+/** @throws {InvalidArgumentError} if the recovery would cut off segments that the catalog lists as archived */
+function checkKeepsArchived ({ needs, cut, archivedBelow }: RecoveryPlan, run: number): void {
+  if (needs === 'signing' && cut.segment.descriptor.number < archivedBelow) {
+    throw new InvalidArgumentError(
+      `the archive has later segments of it than the backup and the nodes. To keep them, pass --archive. To cut them off permanently, pass --run ${run}`
+    )
   }
 }
 

@@ -300,6 +300,16 @@ describe('writes over HTTP', () => {
       }
     })
 
+    it('are written to one partition if a later part begins with a record without a key', async () => {
+      const [stream] = await create({ partitions: 3, ...SMALL })
+      const records = Array.from({ length: 400 }, (_, json) => ({ key: json % 399 === 0 ? 'ada' : null, json }))
+      const first = await http.post(`records/${stream.name}`, JSON.stringify(records), withKey('a'))
+      const again = await nodes[1]!.post(`records/${stream.name}`, JSON.stringify(records), withKey('a'))
+      const read = await http.get(`stream/${stream.name}/${partitionOfKey(fromText('ada'), 3)}`)
+
+      expect([first.status, again.headers['catenary-repeated'], read.text]).to.deep.equal([204, 'true', numbers(400)])
+    })
+
     it('are recognized if they had one part, and their repeat needs several', async () => {
       const [, path] = await create(SMALL)
       const withHeader = `${path}?header=attempt=second`

@@ -44,7 +44,9 @@ export async function appendLists (
   let partition = partitionForKeyless(stream, batches)
   let written: Written | undefined
   for (let batch = batches[0]; batch != null; batch = batch.next()) {
-    const hasKey = batch.records.some(({ key }) => key != null)
+    // The library refuses to route a batch by its keys if the record with its id has none.
+    const routing = written == null ? batch.records : batch.records.slice(0, 1)
+    const hasKey = routing.some(({ key }) => key != null)
     const result = await appendForClient(stream, batch, { ...condition, partition: hasKey ? undefined : partition })
     const target = parts.at(result.partition - parts.base)
     const isRepeat = result.repeated === true

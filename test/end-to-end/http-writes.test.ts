@@ -345,6 +345,19 @@ describe('writes over HTTP', () => {
       expect(await repeat()).to.deep.equal([first.offset, 'true'])
     })
 
+    it('are recognized by the id of their first record after a later record was erased', async () => {
+      const [stream] = await create()
+      const path = `records/${stream.name}`
+      const records = [{ headers: { 'catenary-id': 'a' }, json: 1 }, { key: 'ada', json: 2 }]
+      const first = await http.post(path, JSON.stringify(records))
+      await stream.eraseKey('ada', { delayMs: 0 })
+      await stream.erasures.gone()
+      const again = await http.post(path, JSON.stringify(records))
+      const longer = await http.post(path, JSON.stringify([...records, { json: 3 }]))
+
+      expect([again.status, again.offset, longer.status]).to.deep.equal([204, first.offset, 422])
+    })
+
     it('are recognized if they have locked their stream', async () => {
       await http.put('stream/last')
       const first = await http.post('stream/last', '[1,2]', { ...withKey('a'), ...CLOSE })

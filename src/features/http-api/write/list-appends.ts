@@ -23,6 +23,15 @@ export interface Written {
   readonly isRepeat?: boolean
 }
 
+/** The records that a partition has at the heights of a batch. */
+interface Stored {
+  readonly from: Height
+  /** the records that aren't erased, compacted or trimmed */
+  readonly blocks: readonly StreamBlock[]
+  /** false if the partition's last record comes before the batch's last height */
+  readonly isWithinEnd: boolean
+}
+
 export interface ListOptions {
   /** the condition of a request with a single batch */
   readonly expectTail?: string
@@ -54,8 +63,8 @@ export async function appendLists (
     if (isRepeat) {
       const earlier = await earlierAttempt(target, result.height, batch)
       batch = earlier.batch
-      stored = earlier.stored
-      checkRepeat(batch, result.height, stored, mayRead)
+      stored = earlier.stored.blocks
+      checkRepeat(batch, earlier.stored, mayRead)
     }
     const end = result.height + batch.blocks.length
     const token = result.tokens[batch.blocks.length - 1] ?? stored.find(({ height }) => height === end - 1)?.token
@@ -94,11 +103,15 @@ export async function listBeforeLock (
   const batch = batches.at(-1)!
   const from = end - batch.blocks.length
   const id = headerIn(batch.records[0]!, ID_HEADER)
-  const stored = id == null || from < 0 ? [] : await storedAt(partition, from, batch.blocks.length)
-  if (stored[0]?.height !== from || headerIn(decodeRecord(stored[0].data), ID_HEADER) !== id) {
+  if (id == null || from < 0) {
     return undefined
   }
-  checkRepeat(batch, from, stored, mayRead)
+  const stored = await storedAt(partition, from, batch.blocks.length)
+  const first = firstIn(stored)
+  if (first == null || headerIn(first, ID_HEADER) !== id) {
+    return undefined
+  }
+  checkRepeat(batch, stored, mayRead)
 
   return { partition: partition.id, end, token, isRepeat: true }
 }
@@ -117,23 +130,23 @@ async function earlierAttempt (
   partition: Partition,
   from: Height,
   repeated: Batch
-): Promise<{ readonly batch: Batch, readonly stored: readonly StreamBlock[] }> {
+): Promise<{ readonly batch: Batch, readonly stored: Stored }> {
   const stored = await storedAt(partition, from, repeated.blocks.length)
-  const batch = stored[0]?.height === from ? repeated.cutLike(decodeRecord(stored[0].data)) : repeated
+  const first = firstIn(stored)
+  const batch = first == null ? repeated : repeated.cutLike(first)
 
   return { batch, stored: batch === repeated ? stored : await storedAt(partition, from, batch.blocks.length) }
 }
 
-/** Returns the records at some heights, as far as they aren't erased, compacted or trimmed. */
-async function storedAt (partition: Partition, from: Height, count: number): Promise<StreamBlock[]> {
-  const { end } = await partition.tail()
-  const stored: StreamBlock[] = []
+async function storedAt (partition: Partition, from: Height, count: number): Promise<Stored> {
+  const { end, height: last = -1 } = await partition.tail()
+  const blocks: StreamBlock[] = []
   let bytes = 0
   try {
     for await (
       const block of partition.stream({ from, until: Math.min(from + count, end), horizon: ANY_HORIZON, fresh: true })
     ) {
-      stored.push(block)
+      blocks.push(block)
       bytes += block.data.length
       if (bytes > FRAME_BYTES_MAX) {
         break // These records can't all be of one batch.
@@ -145,26 +158,34 @@ async function storedAt (partition: Partition, from: Height, count: number): Pro
     }
   }
 
-  return stored
+  return { from, blocks, isWithinEnd: from + count - 1 <= last }
+}
+
+/** Returns the record at a batch's first height, unless it is erased, compacted or trimmed. */
+function firstIn ({ from, blocks: [block] }: Stored): StreamRecord | undefined {
+  return block?.height === from ? decodeRecord(block.data) : undefined
 }
 
 /**
- * Compares a batch with the records that are stored from the height `from` on. The master has only compared the first.
+ * Compares a batch with the records that are stored at its heights. The master has only compared the first.
  *
  * @throws {HttpError} if they differ
  */
-function checkRepeat ({ records }: Batch, from: Height, stored: readonly StreamBlock[], mayRead: boolean): void {
-  if (stored[0]?.height !== from) {
+function checkRepeat ({ records }: Batch, stored: Stored, mayRead: boolean): void {
+  const { from, blocks } = stored
+  const first = firstIn(stored)
+  if (first == null) {
     return // Without the first record, it is unknown how many there were.
   }
-  const count = headerIn(decodeRecord(stored[0].data), COUNT_HEADER)
-  // A list of the library has no count, so only its stored records can show how long it is.
-  const hasSameCount = count == null && mayRead
-    ? stored.length === records.length
-    : count === headerIn(records[0]!, COUNT_HEADER)
+  const count = headerIn(first, COUNT_HEADER)
+  const ownCount = headerIn(records[0]!, COUNT_HEADER)
+  // A list with an id of its own has no count, so only its stored records can show how long it is. If the repeat has
+  // no count either, a missing record counts as erased or compacted. A refusal would make its client write it again.
+  const isAsLong = ownCount == null ? stored.isWithinEnd : blocks.length === records.length
+  const hasSameCount = count == null && mayRead ? isAsLong : count === ownCount
   // Any writer can store a false count, so the records after the first one may be other writers'. A caller that can't
   // read must not learn whether it has guessed them.
-  const compared = mayRead ? stored : stored.slice(0, 1)
+  const compared = mayRead ? blocks : blocks.slice(0, 1)
   if (!hasSameCount || !compared.every(({ height, data }) => isSame(decodeRecord(data), records[height - from]!))) {
     throw new HttpError(
       422,

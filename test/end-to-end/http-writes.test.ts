@@ -331,6 +331,20 @@ describe('writes over HTTP', () => {
       expect(await stream.append({ value: '3' }, { id: 'b' })).to.include({ repeated: true, height: 2 })
     })
 
+    it('are recognized in their former partition if their repeat names an added one', async () => {
+      const [stream, path] = await create(SMALL)
+      const first = await http.post(path, numbers(400), withKey('a'))
+      await stream.alter({ partitions: 2 })
+      const again = await http.post(`${path}/1`, numbers(400), withKey('a'))
+
+      expect([again.status, again.offset, again.headers['catenary-repeated']]).to.deep.equal([
+        204,
+        first.offset,
+        'true'
+      ])
+      expect(await textsOf(stream)).to.have.length(400)
+    })
+
     it('are recognized after their records were erased, and after a trim', async () => {
       const [stream, path] = await create()
       const first = await http.post(`${path}?key=ada`, '[1,2]', withKey('a'))

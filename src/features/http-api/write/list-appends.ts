@@ -1,6 +1,14 @@
 /** Appends the records of a request that has no producer, and compares a repeat with what was written first. */
 import { LostBlocksError, TrimmedError } from '../../../base/errors.js'
-import { bytesEqual, decodeRecord, FRAME_BYTES_MAX, ID_HEADER, toHex } from '../../../chain/index.js'
+import {
+  bytesEqual,
+  decodeRecord,
+  FRAME_BYTES_MAX,
+  ID_HEADER,
+  partitionName,
+  toHex,
+  wholeNameOf
+} from '../../../chain/index.js'
 import { partitionOfKey } from '../../../chain/records/partitioner.js'
 import { ANY_HORIZON } from '../../../client/read/stream-reads.js'
 import { HttpError } from '../problem.js'
@@ -57,7 +65,7 @@ export async function appendLists (
     const routing = written == null ? batch.records : batch.records.slice(0, 1)
     const hasKey = routing.some(({ key }) => key != null)
     const result = await appendForClient(stream, batch, { ...condition, partition: hasKey ? undefined : partition })
-    const target = parts.at(result.partition - parts.base)
+    const target = await partitionWithNumber(stream, result.partition)
     const isRepeat = result.repeated === true
     let stored: readonly StreamBlock[] = []
     if (isRepeat) {
@@ -68,7 +76,7 @@ export async function appendLists (
     }
     const end = result.height + batch.blocks.length
     const token = result.tokens[batch.blocks.length - 1] ?? stored.find(({ height }) => height === end - 1)?.token
-    partition = result.partition
+    partition = parts.isFixed ? undefined : result.partition
     written = { partition: target.id, end, token, isRepeat: isRepeat && written?.isRepeat !== false }
   }
 
@@ -114,6 +122,14 @@ export async function listBeforeLock (
   checkRepeat(batch, stored, mayRead)
 
   return { partition: partition.id, end, token, isRepeat: true }
+}
+
+/** After a stream has grown, a request for a single partition can be the repeat of a request that another one has. */
+async function partitionWithNumber ({ parts }: CoreStream, number: number): Promise<Partition> {
+  const { context, settings } = parts.first
+
+  return parts.all[number - parts.base] ??
+    await context.streams.openPartition(partitionName(wholeNameOf(settings), number))
 }
 
 /** Returns the partition of a request's keys, to which its batches without a key have to go too. */

@@ -662,6 +662,30 @@ describe('offsets after a recovery', () => {
     }
   })
 
+  it('stay valid while another reader still waits after a lost record', async () => {
+    const cluster = await VirtualCluster.start(4, { http: true })
+    try {
+      const client = await cluster.operator()
+      const orders = await client.createStream('orders', { content: 'records', replication: 1 })
+      const dead = (await orders.info()).master!.peerId
+      const http = HttpClient.of(cluster, (cluster.indexOf(dead) + 1) % 4)
+      await http.post('stream/orders', '"lost"')
+      const events = await http.events('stream/orders?offset=-1&live=sse')
+      await nextData(events)
+      await cluster.sleep(100)
+      cluster.killNode(cluster.indexOf(dead))
+      await client.cluster.remove(dead, { force: true, acceptLoss: true })
+      await client.recoverStream('orders', { acceptLoss: true })
+      const { offset } = await http.get('stream/orders?offset=-1&live=long-poll')
+      succeeded(await http.post('stream/orders', '"new"'))
+
+      expect([await nextData(events), (await http.get(`stream/orders?offset=${offset}`)).text])
+        .to.deep.equal([undefined, '["new"]'])
+    } finally {
+      await cluster.stop()
+    }
+  })
+
   it('are refused if their readers were already waiting for the next record', async () => {
     const cluster = await VirtualCluster.start(4, { http: true })
     try {

@@ -1,7 +1,8 @@
 /** One read at the end of each partition, which all live readers of that partition share. */
-import { ClosedError } from '../../../base/errors.js'
+import { ClosedError, LostBlocksError } from '../../../base/errors.js'
 import { startHeightOf } from '../../../chain/index.js'
 import { PAGE_BYTES, weightOf } from './page.js'
+import { recoveryBeforeOffset } from './partition-end.js'
 import type { Height, StreamId } from '../../../chain/index.js'
 import type { Partition } from '../../../client/partition.js'
 import type { HttpRuntime } from '../runtime.js'
@@ -94,6 +95,18 @@ export class PartitionFollower {
     this.#stopping.abort(new ClosedError('The node no longer follows the stream'))
   }
 
+  /**
+   * Ends the read if a recovery below the height `end` has lost the record before its position. A new reader would
+   * otherwise be moved to that position, although it has got no lost record.
+   */
+  async failIfLost (end: Height, signal: AbortSignal): Promise<void> {
+    const lost = await recoveryBeforeOffset(this.#partition, this.end, end, signal)
+    if (lost != null && this.end < lost.resumeAt) {
+      this.failure = new LostBlocksError(lost.stream, lost.id, lost.cut, lost.resumeAt)
+      this.#stopping.abort(this.failure)
+    }
+  }
+
   async #follow (): Promise<void> {
     try {
       for await (
@@ -103,7 +116,7 @@ export class PartitionFollower {
       }
       this.isClosed = true
     } catch (err) {
-      this.failure = err as Error
+      this.failure ??= err as Error
     }
     this.#wake()
   }

@@ -120,11 +120,12 @@ export class HttpReads {
   ): Promise<KnownEnd> {
     const { live, selection } = query
     // A long poll within what the follower has just read needs no request to other nodes.
-    const follower = live === 'long-poll' && selection == null ? this.#parts.followers.find(partition.id) : undefined
-    if (offset != null && follower?.continuesAt(offset.height) === true) {
+    const follower = live == null ? undefined : this.#parts.followers.find(partition.id)
+    if (live === 'long-poll' && selection == null && offset != null && follower?.continuesAt(offset.height) === true) {
       return { ...offset, isClosed: false }
     }
     const end = await endOf(this.#runtime, partition, signal)
+    await follower?.failIfLost(end.blocksEnd, signal)
     if (offset != null) {
       await checkOffset(partition, offset, end, signal)
     }

@@ -3,6 +3,7 @@ import { buffer } from 'node:stream/consumers'
 import { expect } from 'chai'
 import { verifyProofFile } from '../../src/chain/index.js'
 import { StreamBlock } from '../../src/client/read/block.js'
+import { backup, restore } from '../../src/features/backup/index.js'
 import { HEARTBEAT_MS, LONG_POLL_MS } from '../../src/features/http-api/read/read-response.js'
 import { WAIT_MS } from '../../src/features/http-api/runtime.js'
 import { HTTP_STRANGERS_MAX, IDLE_MS, PIPELINED_MAX } from '../../src/features/http-api/server/connections.js'
@@ -11,6 +12,7 @@ import { signerOf } from '../../src/transport/keys.js'
 import { verifySignature } from '../../src/transport/signatures.js'
 import { eventually } from '../cluster/eventually.js'
 import { heldObjects } from '../cluster/held-memory.js'
+import { mountStore } from '../cluster/memory-directory.js'
 import { VirtualCluster } from '../cluster/virtual-cluster.js'
 import { basic, envelopesIn, HttpClient, nextData, problemIn, succeeded } from '../features/http-api/http-client.js'
 import type { Socket } from 'node:net'
@@ -638,6 +640,37 @@ describe('reads over HTTP', () => {
 })
 
 describe('offsets after a recovery', () => {
+  it('are refused if their readers have skipped a record that only a lost one had replaced', async () => {
+    const location = '/virtual/http'
+    let cluster = await VirtualCluster.start(1, { http: true })
+    const store = cluster.world.bucket.newMemory()
+    const unmount = mountStore(location, store)
+    try {
+      const old = await cluster.operator()
+      const prices = await old.createStream('prices', { compact: true })
+      await prices.append(['a', 'b', 'c'].map(key => ({ key, value: `"${key}"` })))
+      await backup(old, location)
+      await prices.append({ key: 'a', value: '"lost"' })
+      await prices.compact()
+      const first = await HttpClient.of(cluster, 0).get('stream/prices?limit=1')
+      cluster = await cluster.replace(store, { http: true })
+      const client = await cluster.operator()
+      await restore(client, location)
+      const http = HttpClient.of(cluster, 0)
+
+      expect([first.text, (await http.get(`stream/prices?offset=${first.offset}`)).status]).to.deep.equal([
+        '["b"]',
+        410
+      ])
+      await (await client.openStream('prices')).compact()
+      const { offset } = await http.get('stream/prices?limit=1')
+      expect((await http.get(`stream/prices?offset=${offset}`)).text).to.equal('["b","c"]')
+    } finally {
+      unmount()
+      await cluster.stop()
+    }
+  })
+
   it('are refused in reads and in If-Match if they follow a lost record, and otherwise stay valid', async () => {
     const cluster = await VirtualCluster.start(4, { http: true })
     try {

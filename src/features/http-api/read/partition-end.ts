@@ -60,7 +60,7 @@ export function positionHeaders (
 /** @throws {LostBlocksError} {@link HttpError} if the partition doesn't have the records before an offset */
 export async function checkOffset (
   partition: Partition,
-  { height }: Offset,
+  { height, horizon }: Offset,
   end: PartitionEnd,
   signal: AbortSignal
 ): Promise<void> {
@@ -68,6 +68,10 @@ export async function checkOffset (
     throw new HttpError(410, 'The offset is beyond the end of the stream. Begin again with the offset -1')
   }
   await checkNotInGap(partition, height, end.blocksEnd, signal)
+  if (horizon > height) {
+    // The reader has skipped the records that later ones had replaced, and a recovery may have lost those later ones.
+    await checkNotInGap(partition, horizon, end.blocksEnd, signal)
+  }
 }
 
 /** @throws {LostBlocksError} if a recovery below the height `end` has lost the record before an offset's height */

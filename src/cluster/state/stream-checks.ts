@@ -22,6 +22,8 @@ import type { NamedStream, Streams } from './named-stream.js'
 
 /** maximum number of a stream's consumer groups, whichever quota they count against */
 export const GROUPS_OF_STREAM_MAX = 1_024
+/** Below this level, the check of a new stream's shards ignores drains, as Catenary 0.3 does. */
+const DRAINS_LEVEL = 3
 
 /** Checks that the names and ids of new streams are free. */
 export function checkUnused (part: Streams, added: readonly NamedStream[]): CatenaryError | undefined {
@@ -41,9 +43,12 @@ export function checkUnused (part: Streams, added: readonly NamedStream[]): Cate
 }
 
 /** Checks the shards of new streams, as voters check those of later segments. */
-export function checkShards (added: readonly NamedStream[], { part }: ApplyContext): CatenaryError | undefined {
+export function checkShards (added: readonly NamedStream[], { part, level }: ApplyContext): CatenaryError | undefined {
   const known = part(members).members
-  const all = [...known.values()]
+  const all = [...known.values()].map(member => ({
+    ...member,
+    isDraining: level >= DRAINS_LEVEL && member.draining != null
+  }))
   for (const { name, genesis: { descriptor } } of added) {
     // a founder may not have stated its incarnation yet
     const unstated = (peer: string): string[] =>

@@ -307,6 +307,34 @@ describe('a node with the only copy of a stream', () => {
     await orders.verify()
   })
 
+  for (const state of ['up', 'down']) {
+    it(`isn't removed by force while it is ${state}, if only it can open the stream's next segment`, async () => {
+      await start(5, {})
+      const orders = await client.createStream('orders', { replication: 1 })
+      await assign(orders, [4])
+      await orders.append('one')
+      await cluster.sleep(3_000)
+      const { peers } = cluster.world.machines[4]!.life!.core!.runtime
+      const open = peers.open.bind(peers)
+      peers.open = async (peer, request, signal) => {
+        if (request.openProof.certificate?.stream === orders.id) {
+          throw new Error('The next node is slow')
+        }
+        return await open(peer, request, signal)
+      }
+      await client.admin[2].command({ shardsAssigned: { streamId: idToHash(orders.id), peers: [peerOf(3)] } })
+      await orders.trim({ before: 'end' })
+      await cluster.sleep(3_000)
+      if (state === 'down') {
+        cluster.killNode(4)
+        await cluster.sleep(3_000)
+      }
+
+      const failure = await failureOf(client.cluster.remove(peerOf(4), { force: true }))
+      expect(failure).to.have.property('name', 'NodeLossError')
+    })
+  }
+
   /** Returns the command with which a new node joins. */
   async function admissionBy (signer: Signer): Promise<Uint8Array> {
     const { clock } = cluster.time

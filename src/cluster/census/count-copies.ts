@@ -75,8 +75,8 @@ export function countCopies (
   leaving: readonly string[] = []
 ): CopyCount {
   const { stream, name, answers } = counted
-  const own = surveyOf(counted)
-  const survivors = companion && surveyOf(companion)
+  const own = surveyOf(counted, leaving)
+  const survivors = companion && surveyOf(companion, leaving)
   const runs = [...runsOf(own), ...survivors == null ? [] : runsOf(survivors)]
     .map(run => ({ ...run, nodes: run.nodes.filter(({ peerId }) => !leaving.includes(peerId)) }))
     .map(run => oncePerNode(run, members))
@@ -121,7 +121,7 @@ function newestOf ({ newest, answers }: CountedStream): NewestListed {
     .reduce((best, next) => next.baseHeight >= best.baseHeight ? next : best, newest)
 }
 
-function surveyOf (counted: CountedStream): Survey {
+function surveyOf (counted: CountedStream, leaving: readonly string[]): Survey {
   const { archivedBelow, answers } = counted
   const inventories = answers.flatMap(({ inventory }) => inventory ?? [])
   const newest = newestOf(counted)
@@ -133,12 +133,16 @@ function surveyOf (counted: CountedStream): Survey {
   // Shards need a moment to open a new segment. So all shards of the newest segment count as having that segment, until
   // the segment has a committed block that is older than `LAG_MICROS_MAX`.
   const isNew = settledEnd <= newest.baseHeight && !inventories.some(({ sealed }) => covers(sealed, last))
+  // Only an open shard or the previous segment's file can open a shard. If that file needs no copies, the leaving node
+  // may have the last one.
+  const canOpen = leaving.length === 0 || newest.number === 0 || needed.from < newest.number ||
+    answers.some(answer => !leaving.includes(answer.node.peerId) && hasOpenShard(answer, newest.number))
 
   const holders = answers.map(({ node, inventory }): Holder => {
     const { sealed = [], open = [] } = inventory ?? {}
     const inSync = open.filter(({ end }) => end >= settledEnd).map(({ number }) => ({ from: number, to: number + 1 }))
     const ranges = [...sealed, ...inSync]
-    if (isNew && newest.shards.some(shard => isSameShard(shard, node))) {
+    if (isNew && canOpen && newest.shards.some(shard => isSameShard(shard, node))) {
       ranges.push(last)
     }
 
@@ -152,6 +156,10 @@ function surveyOf (counted: CountedStream): Survey {
     holders: holders.filter(({ ranges }) => ranges.length > 0),
     hasMoved: inventories.some(({ hasMoved }) => hasMoved)
   }
+}
+
+function hasOpenShard ({ inventory }: Answer, number: number): boolean {
+  return inventory?.open.some(shard => shard.number === number) === true
 }
 
 /** Clips ranges to the range `limit`, sorts them, and merges those that overlap or touch. */

@@ -335,6 +335,28 @@ describe('a node with the only copy of a stream', () => {
     })
   }
 
+  it("isn't needed for a locked stream whose last shard is down, once that segment has another copy", async () => {
+    await start(5, { trimDelayMs: 3_600_000 })
+    const orders = await client.createStream('orders', { replication: 1 })
+    await assign(orders, [4])
+    await orders.append('one')
+    await cluster.sleep(3_000)
+    await client.admin[2].command({ shardsAssigned: { streamId: idToHash(orders.id), peers: [peerOf(3)] } })
+    await orders.trim({ before: 'end' })
+    await orders.append('two')
+    await orders.lock()
+    await client.admin[2].command({ shardsAssigned: { streamId: idToHash(orders.id), peers: [peerOf(0)] } })
+    await cluster.sleep(10_000)
+    cluster.killNode(3)
+    await cluster.stopNode(4)
+    await cluster.startNode(4)
+    await client.cluster.drain(peerOf(4))
+    await cluster.sleep(60_000)
+
+    const needed = await client.cluster.needed(peerOf(4))
+    expect(needed.map(({ name }) => name)).not.to.include('orders')
+  })
+
   /** Returns the command with which a new node joins. */
   async function admissionBy (signer: Signer): Promise<Uint8Array> {
     const { clock } = cluster.time

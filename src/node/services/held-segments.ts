@@ -123,10 +123,13 @@ async function plannedSegments ({ shards: manager, segments }: HeldOptions): Pro
 
 /**
  * Returns the segments on other nodes that only this node may be able to open. That takes the file of the previous
- * segment, and no other node copies that file once it is trimmed or archived.
+ * segment, and no other node copies that file once it is trimmed or archived. A locked stream has nothing left
+ * to open.
  */
-function unopenedSegments ({ shards: manager, segments }: HeldOptions): KnownSegment[] {
-  return [...manager.handovers].filter(({ stream, descriptor: { number } }) => number === segments.firstNeeded(stream))
+function unopenedSegments ({ shards: manager, segments, heads }: HeldOptions): KnownSegment[] {
+  return [...manager.handovers].filter(({ stream, descriptor: { number } }) =>
+    number === segments.firstNeeded(stream) && !heads.isLocked(stream)
+  )
 }
 
 /** Returns the open segments of the streams of which this node lists nothing. */

@@ -535,6 +535,21 @@ describe('reads over HTTP', () => {
       expect(cluster.now() - beganMs).to.be.closeTo(16_000, 500)
     })
 
+    it('send no record of an erased key that a compaction has removed while they waited for a quota', async () => {
+      const [stream, path] = await create({ compact: true })
+      for (let count = 0; count < 24; count++) {
+        await stream.append({ key: 'ada', value: `${count}`.padEnd(100_000) })
+      }
+      const [user] = await userWith({ rights: ['read'], streams: stream.name, quota: { bytesPerSecond: 10_000 } })
+      const events = await user.events(`${path}?offset=-1&live=sse`)
+      const { id } = (await nextData(events))!
+      await stream.compact()
+      await stream.eraseKey('ada', { delayMs: 0 })
+
+      expect((await nextData(events))?.id).to.equal(undefined)
+      expect((await http.get(`${path}?offset=${id}`)).status).to.equal(200)
+    })
+
     it('count a rate for everyone once, whether or not their node is the master', async () => {
       const [stream, path] = await create()
       const grant = { subject: '*', streams: stream.name }

@@ -3,7 +3,7 @@
  * when its stream gets partitions that the response would miss. It also keeps erased records out of the response.
  */
 import { AnySignal, onAbort } from '../../../base/abort.js'
-import { ClosedError, InvalidArgumentError } from '../../../base/errors.js'
+import { BusyError, ClosedError, InvalidArgumentError } from '../../../base/errors.js'
 import { isInAscending } from '../../../chain/heights.js'
 import { WAIT_MS } from '../runtime.js'
 import { useQuota } from '../server/waits.js'
@@ -30,6 +30,8 @@ export class OpenRead {
   #lastDue: Height | undefined
   /** the bytes that have counted against the client's quota */
   #chargedBytes = 0
+  /** true while the read waits for its quota with records that it has already read */
+  #holdsRecords = false
 
   constructor (runtime: HttpRuntime, streams: Streams, call: Call, target: Target, partition: StreamId) {
     this.#runtime = runtime
@@ -56,7 +58,9 @@ export class OpenRead {
     if (this.#runtime.access.rates.isBounded) {
       const waitMs = reply.status == null ? WAIT_MS : Infinity
       const use = { caller, stream: this.partition, used: { bytes, blocks: 0 }, waitMs, signal: this.signal }
+      this.#holdsRecords = bytes > 0
       await useQuota(this.#runtime, { ...use, right: 'read' })
+      this.#holdsRecords = false
       this.#chargedBytes += bytes
     }
   }
@@ -108,6 +112,10 @@ export class OpenRead {
     const lastDue = this.#runtime.catalog.lastDue.get(this.partition)
     if (lastDue !== this.#lastDue && reply.hasUnsent) {
       reply.cutOff()
+    }
+    // An erasure doesn't name the records that a compaction or a trim has removed since they were read.
+    if (lastDue !== this.#lastDue && this.#holdsRecords) {
+      this.end(new BusyError('Records were erased while this read was waiting for its quota. Repeat the request'))
     }
     this.#lastDue = lastDue
     const refusal = this.#streams.whyNot(caller, this.#target, 'read') ?? this.#whyOutgrown()

@@ -8,6 +8,7 @@ import { HEARTBEAT_MS, LONG_POLL_MS } from '../../src/features/http-api/read/rea
 import { WAIT_MS } from '../../src/features/http-api/runtime.js'
 import { HTTP_STRANGERS_MAX, IDLE_MS, PIPELINED_MAX } from '../../src/features/http-api/server/connections.js'
 import { BODY_MS } from '../../src/features/http-api/server/request-body.js'
+import { RESERVED_BYTES_PER_PEER } from '../../src/features/logins/server/request-memory.js'
 import { signerOf } from '../../src/transport/keys.js'
 import { verifySignature } from '../../src/transport/signatures.js'
 import { eventually } from '../cluster/eventually.js'
@@ -497,6 +498,23 @@ describe('reads over HTTP', () => {
       await operator.access.revoke({ subject: '*', rights: ['read'], streams: stream.name })
 
       expect(answers.map(({ status }) => status)).to.deep.equal([421, 200, 200])
+    })
+
+    it("don't let one address take all memory with keys that only have the grants to everyone", async () => {
+      const [stream, path] = await create()
+      await operator.access.grant({ subject: '*', rights: ['append'], streams: stream.name })
+      const [known] = await userWith({ rights: ['append'], streams: stream.name })
+      const unfinished = []
+      for (let count = 0; count < 140; count++) {
+        const [stranger] = await userWith()
+        unfinished.push(stranger.post(path, '1', { 'content-length': RESERVED_BYTES_PER_PEER }))
+      }
+      await cluster.sleep(1_000)
+      const { status } = await known.post(path, '1')
+      await operator.access.revoke({ subject: '*', streams: stream.name })
+      await Promise.allSettled(unfinished)
+
+      expect(status).to.equal(204)
     })
 
     it('answer each wrong login before a proxy gives up, however many wait', async () => {

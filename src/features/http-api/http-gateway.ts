@@ -1,7 +1,7 @@
 /** Serves the HTTP API on a node. Each request passes the checks that all routes share, and then goes to its route. */
 import { createServer } from 'node:http'
 import openApi from '../../../docs/reference/openapi.json' with { type: 'json' }
-import { ANONYMOUS, isUserId } from '../../access/users.js'
+import { ANONYMOUS } from '../../access/users.js'
 import { unlessAborted } from '../../base/abort.js'
 import { addressGroupOf } from '../../base/address-group.js'
 import { RejectionLog } from '../../base/rejection-log.js'
@@ -199,17 +199,11 @@ export class HttpGateway {
 
   /** Returns false for a caller that a foreign page can act as. Such a page can create a key, and log in with it. */
   async #isKnownCaller (caller: HttpCaller): Promise<boolean> {
-    const { access } = this.#runtime
-    const { peer } = caller
-    if (peer === ANONYMOUS) {
-      return false
+    if (caller.peer !== ANONYMOUS && !this.#callers.isKnown(caller)) {
+      await this.#streams.catchUp(caller) // Another node may just have granted a right.
     }
-    if (isUserId(peer) || access.hasOwnGrant(peer)) {
-      return true
-    }
-    await this.#streams.catchUp(caller) // Another node may just have granted a right.
 
-    return access.hasOwnGrant(peer)
+    return this.#callers.isKnown(caller)
   }
 
   async #fail ({ host }: Pick<Sender, 'host'>, request: IncomingMessage, reply: Reply, err: unknown): Promise<void> {

@@ -1,7 +1,7 @@
 /** Finds out who has sent a request. A login belongs to one request, because proxies share their connections. */
 import { createHmac } from 'node:crypto'
 import { BlockList, isIP } from 'node:net'
-import { ANONYMOUS } from '../../../access/users.js'
+import { ANONYMOUS, isUserId } from '../../../access/users.js'
 import { addressGroupOf } from '../../../base/address-group.js'
 import { withDeadline } from '../../../base/deadline.js'
 import { InvalidArgumentError } from '../../../base/errors.js'
@@ -40,12 +40,12 @@ interface Login extends Omit<Identity, 'lifetimeMs'> {
 
 export interface HttpCaller extends Login, Sender, Caller, RatedClient {
   readonly principal: string
-  /** names the client for fair shares of CPU time, memory and connections: its peer id, or its address */
+  /** names the client for fair shares of CPU time, memory and connections: its peer id if it is known, or its address */
   readonly client: string
 }
 
 export class Callers {
-  readonly #runtime: Pick<HttpRuntime, 'authenticator' | 'clock'>
+  readonly #runtime: Pick<HttpRuntime, 'access' | 'authenticator' | 'clock'>
   readonly #proxies: BlockList | undefined
   /** Valid headers are remembered by a hash with this secret, so that no password stays in memory. */
   readonly #secret: string
@@ -54,7 +54,7 @@ export class Callers {
   readonly #checks = new Turns<string>()
 
   /** @param proxies - IP addresses, and ranges such as `10.0.0.0/24` */
-  constructor (runtime: Pick<HttpRuntime, 'authenticator' | 'clock'>, proxies: readonly string[]) {
+  constructor (runtime: Pick<HttpRuntime, 'access' | 'authenticator' | 'clock'>, proxies: readonly string[]) {
     this.#runtime = runtime
     this.#secret = runtime.clock.randomHex(SECRET_BYTES)
     this.#proxies = proxies.length === 0 ? undefined : listOf(proxies)
@@ -90,9 +90,14 @@ export class Callers {
     const login = authorization == null
       ? this.#loginWithoutHeader(connection, sender)
       : await this.#logInSoon(authorization, sender, signal)
-    const client = login.peer === ANONYMOUS ? addressGroupOf(sender.host) : login.peer
+    const client = this.isKnown(login) ? login.peer : addressGroupOf(sender.host)
 
     return { ...login, ...sender, client, clientId: '' }
+  }
+
+  /** Returns true for a user, and for a key with a grant of its own. Anyone can create any number of other keys. */
+  isKnown ({ peer }: Pick<Login, 'peer'>): boolean {
+    return peer !== ANONYMOUS && (isUserId(peer) || this.#runtime.access.hasOwnGrant(peer))
   }
 
   /** Returns the error for a caller whose login has expired, or whose password was deleted, since it was checked. */

@@ -479,6 +479,32 @@ describe('writes over HTTP', () => {
   })
 })
 
+describe('a large request over HTTP', () => {
+  for (const [label, headers] of Object.entries({ without: {}, with: withKey('a') })) {
+    it(`fails if a recovery loses its first parts, ${label} an Idempotency-Key`, async () => {
+      const cluster = await VirtualCluster.start(4, { http: true })
+      try {
+        const client = await cluster.operator()
+        const orders = await client.createStream('orders', { content: 'records', replication: 1, frameBytesMax: 4096 })
+        const dead = (await orders.info()).master!.peerId
+        const http = HttpClient.of(cluster, (cluster.indexOf(dead) + 1) % 4)
+        const body = numbers(10_000)
+        const answer = http.post('stream/orders', body, headers)
+        await collect(orders.stream({ follow: true, limit: 1_000 }))
+        cluster.killNode(cluster.indexOf(dead))
+        await client.cluster.remove(dead, { force: true, acceptLoss: true })
+        await client.recoverStream('orders', { acceptLoss: true })
+
+        expect(problemIn(await answer)).to.equal('503 LostBlocksError')
+        succeeded(await http.post('stream/orders', body, headers))
+        expect((await http.get('stream/orders')).text).to.equal(body)
+      } finally {
+        await cluster.stop()
+      }
+    })
+  }
+})
+
 describe('the HTTP API below level 3', () => {
   it('serves JSON, and names the upgrade that producers and other types need', async () => {
     const cluster = await VirtualCluster.start(1, { http: true, level: 2 })

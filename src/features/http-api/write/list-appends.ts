@@ -64,7 +64,8 @@ export async function appendLists (
     // The library refuses to route a batch by its keys if the record with its id has none.
     const routing = written == null ? batch.records : batch.records.slice(0, 1)
     const hasKey = routing.some(({ key }) => key != null)
-    const result = await appendForClient(stream, batch, { ...condition, partition: hasKey ? undefined : partition })
+    const options = { ...condition, partition: hasKey ? undefined : partition }
+    const result = await appendForClient(stream, batch, options, written)
     const target = await partitionWithNumber(stream, result.partition)
     const isRepeat = result.repeated === true
     let stored: readonly StreamBlock[] = []
@@ -83,19 +84,24 @@ export async function appendLists (
   return written!
 }
 
+/** @param earlier - the end of the request's previous batch */
 async function appendForClient (
   stream: CoreStream,
   { blocks }: Batch,
-  given: Pick<StreamAppendOptions, 'expectTail' | 'partition'>
+  given: Pick<StreamAppendOptions, 'expectTail' | 'partition'>,
+  earlier: Written | undefined
 ): Promise<ListAppendResult> {
   // The node must not sign for its clients, which the library would do for a stream that requires signatures.
   const options = { ...given, sign: false }
   try {
     return await stream.append(blocks, options)
   } catch (err) {
-    // The node's writer fails once if a recovery has lost its earlier records, which belong to other requests.
+    // The node's writer fails once if a recovery has lost its earlier records, which usually belong to other requests.
     if (!(err instanceof LostBlocksError)) {
       throw err
+    }
+    if (earlier?.partition === err.stream && err.cut < earlier.end && earlier.end < err.resumeAt) {
+      throw new HttpError(503, err)
     }
     return await stream.append(blocks, options)
   }

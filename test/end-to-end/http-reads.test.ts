@@ -686,6 +686,7 @@ describe('offsets after a recovery', () => {
       await prices.append({ key: 'a', value: '"lost"' })
       await prices.compact()
       const first = await HttpClient.of(cluster, 0).get('stream/prices?limit=1')
+      const atCut = await HttpClient.of(cluster, 0).get('stream/prices?limit=2')
       cluster = await cluster.replace(store, { http: true })
       const client = await cluster.operator()
       await restore(client, location)
@@ -695,6 +696,11 @@ describe('offsets after a recovery', () => {
         '["b"]',
         410
       ])
+      const events = await http.events('stream/prices?offset=now&live=sse')
+      await cluster.sleep(100)
+      expect((await http.get(`stream/prices?offset=${atCut.offset}&live=long-poll`)).status).to.equal(410)
+      await events.next()
+      await events.return()
       await (await client.openStream('prices')).compact()
       const { offset } = await http.get('stream/prices?limit=1')
       expect((await http.get(`stream/prices?offset=${offset}`)).text).to.equal('["b","c"]')

@@ -121,7 +121,9 @@ export class HttpReads {
     const { live, selection } = query
     // A long poll within what the follower has just read needs no request to other nodes.
     const follower = live == null ? undefined : this.#parts.followers.find(partition.id)
-    if (live === 'long-poll' && selection == null && offset != null && follower?.continuesAt(offset.height) === true) {
+    // The follower can't show whether a recovery has lost the records between an offset's height and its horizon.
+    const isPlain = live === 'long-poll' && selection == null && offset != null && offset.horizon <= offset.height
+    if (isPlain && follower?.continuesAt(offset.height) === true) {
       return { ...offset, isClosed: false }
     }
     const end = await endOf(this.#runtime, partition, signal)

@@ -2,6 +2,7 @@ import { expect } from 'chai'
 import { decodeRecord, encodeRecord, fromText, signRecord } from '../../src/chain/index.js'
 import { partitionOfKey } from '../../src/chain/records/partitioner.js'
 import { stamped } from '../../src/client/authors/signing.js'
+import { WAIT_MS } from '../../src/features/http-api/runtime.js'
 import { RECORDS_MAX } from '../../src/features/http-api/write/request-records.js'
 import { BODY_BYTES_MAX } from '../../src/features/http-api/server/request-body.js'
 import { gatewayProducer } from '../../src/chain/producer.js'
@@ -450,6 +451,24 @@ describe('writes over HTTP', () => {
       const { status, headers } = await http.post(path, '2', producer(0, 2))
 
       expect([status, headers['producer-epoch'], await textsOf(stream)]).to.deep.equal([403, '1', ['0', '1', '"new"']])
+    })
+
+    it('wait for a missing master together, and not one after the other', async () => {
+      const [stream, path] = await create({ replication: 1 })
+      const master = cluster.indexOf((await stream.info()).master!.peerId)
+      const other = nodes[(master + 1) % 3]!
+      succeeded(await other.post(path, '0', producer(0, 0)))
+      cluster.killNode(master)
+      const answers = await Promise.all([1, 2, 3, 4].map(async seq => {
+        await cluster.sleep(1_000 * seq)
+        const beganMs = cluster.now()
+        const { status } = await other.post(path, `${seq}`, producer(0, seq))
+        return { status, waitedMs: cluster.now() - beganMs }
+      }))
+      await cluster.startNode(master)
+
+      expect(answers.map(({ status }) => status)).to.deep.equal([503, 503, 503, 503])
+      expect(Math.max(...answers.map(({ waitedMs }) => waitedMs))).to.be.closeTo(WAIT_MS, 500)
     })
 
     it('complete a request that was written in part', async () => {

@@ -53,16 +53,27 @@ interface Progress {
   readonly isKnown: boolean
 }
 
+interface ProducerRequest extends ProducerHeaders {
+  /** how long the request may still wait for a master, in ms @default WAIT_MS */
+  readonly waitMs?: number
+}
+
 export class HttpProducers {
   /** keeps the requests that a producer sends ahead in their order, as far as they reach the same node */
   readonly #turns = new Turns<string>()
 
   /** @throws {HttpError} {@link InvalidArgumentError} if the producer is fenced, or an earlier request is missing */
   async append (partition: Partition, request: ProducerHeaders, batches: readonly Batch[]): Promise<ProducerResult> {
+    const { clock } = partition.context.options
+    const untilMs = clock.nowMs() + WAIT_MS
     const turn = this.#turns.take([`${partition.id} ${request.user} ${request.id}`])
     try {
       await turn.ready
-      return await appendInTurn(partition, request, batches)
+      const waitMs = Math.ceil(untilMs - clock.nowMs())
+      if (waitMs <= 0) {
+        throw new BusyError('Earlier requests of this producer have taken too long. Repeat this one after them')
+      }
+      return await appendInTurn(partition, { ...request, waitMs }, batches)
     } finally {
       turn.end()
     }
@@ -100,7 +111,7 @@ export function resultOf ({ epoch, seq }: ProducerHeaders, written?: Written): P
 
 async function appendInTurn (
   partition: Partition,
-  request: ProducerHeaders,
+  request: ProducerRequest,
   batches: readonly Batch[]
 ): Promise<ProducerResult> {
   const { seq } = request
@@ -133,7 +144,7 @@ async function appendInTurn (
 }
 
 /** Asks the master. @throws {HttpError} {@link InvalidArgumentError} if the request has the wrong epoch */
-async function progressOf (partition: Partition, request: ProducerHeaders): Promise<Progress> {
+async function progressOf (partition: Partition, request: ProducerRequest): Promise<Progress> {
   const opened = await lastSequenceOf(partition, { ...openerOf(request), isSearched: true })
   const epoch = Math.ceil(opened / SLOT) - 1
   if (request.epoch < epoch) {
@@ -155,7 +166,7 @@ async function progressOf (partition: Partition, request: ProducerHeaders): Prom
 /** Writes the records of a request that are missing. Returns undefined if the producer is elsewhere than assumed. */
 async function write (
   partition: Partition,
-  request: ProducerHeaders,
+  request: ProducerRequest,
   batches: readonly Batch[],
   progress: Progress
 ): Promise<Written | undefined> {
@@ -212,10 +223,10 @@ function* framesOf (
   }
 }
 
-function openerOf ({ user, id }: ProducerHeaders): Producer {
-  return { ...gatewayProducer(JSON.stringify([user, id])), deadlineMs: WAIT_MS }
+function openerOf ({ user, id, waitMs = WAIT_MS }: ProducerRequest): Producer {
+  return { ...gatewayProducer(JSON.stringify([user, id])), deadlineMs: waitMs }
 }
 
-function continuerOf ({ user, id, epoch }: ProducerHeaders): Producer {
-  return { ...gatewayProducer(JSON.stringify([user, id, epoch])), deadlineMs: WAIT_MS }
+function continuerOf ({ user, id, epoch, waitMs = WAIT_MS }: ProducerRequest): Producer {
+  return { ...gatewayProducer(JSON.stringify([user, id, epoch])), deadlineMs: waitMs }
 }

@@ -85,7 +85,10 @@ export class Passwords {
         const { verifier, stored } = this.#find(name, mechanism)
         const { hash, bytes } = SCRAM[mechanism]
         const derive = async (): Promise<Buffer> => {
-          client.signal.throwIfAborted()
+          // A guess that has been compared once has to count, even if its client doesn't wait for the other hash.
+          if (mechanism === SCRAM_NUMBERS[0]) {
+            client.signal.throwIfAborted()
+          }
           return await promisify(pbkdf2)(password, verifier.salt, verifier.iterations, bytes, hash)
         }
         if (isClientKey(hash, hmac(hash, await this.#inTurn(client, derive), 'Client Key'), verifier)) {

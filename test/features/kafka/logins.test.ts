@@ -2,6 +2,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { Socket } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { setImmediate } from 'node:timers/promises'
 import { expect } from 'chai'
 import { userId } from '../../../src/access/users.js'
 import { systemClock } from '../../../src/base/clock.js'
@@ -175,6 +176,23 @@ describe('the logins of Kafka clients', () => {
     expect(right.peers).to.deep.equal([])
     await clock.advance(1)
     expect(right.peers).to.deep.equal([userId('billing')])
+  })
+
+  it('count a wrong password whose connection ends between its two hashes', async () => {
+    for (let count = 1; count < GUESSES_BURST; count++) {
+      const { send, ending } = await open('PLAIN')
+      send('\0billing\0wrong').catch(() => {})
+      await setImmediate()
+      ending.abort()
+      await (await begin('billing', 'right')).finish() // This login waits until the guess is checked.
+      await clock.advance(0)
+    }
+    void (await begin('billing', 'wrong')).finish()
+    const right = await begin('billing', 'right')
+    void right.finish()
+    await clock.advance(0)
+
+    expect(right.peers).to.deep.equal([])
   })
 
   it('refuse a password that is replaced between the two messages of SCRAM', async () => {

@@ -627,6 +627,37 @@ describe('a standby', () => {
       expect(standby.statuses.flatMap(({ written }) => written?.missing ?? [])).to.deep.equal([])
     })
 
+    it('copies the lock of a stream, although a node has not learned of that lock', async () => {
+      await orders.alter({ segmentBytes: 128 * 1024 })
+      await orders.append({ value: 'second' })
+      await orders.lock()
+      const own = await cluster.operator()
+      const { metadata } = own.context
+      const honest = metadata.newest.bind(metadata)
+      metadata.newest = async (stream, signal) => ({ ...await honest(stream, signal), locked: false })
+      await follow({}, own)
+
+      expect((await entryOf('orders'))!.isLocked).to.equal(true)
+      await promote()
+      expect(await textsOf('orders')).to.deep.equal(['first', 'second'])
+    })
+
+    it('restores a locked stream from a run that does not mark it as locked', async () => {
+      await orders.alter({ segmentBytes: 128 * 1024 })
+      await orders.append({ value: 'second' })
+      await orders.lock()
+      await follow()
+      await standby.abort()
+      const folder = await BackupFolder.open(store)
+      const manifest = await folder.manifest()
+      const streams = manifest.streams.map(stream => ({ ...stream, isLocked: false }))
+      await folder.writeManifest({ ...manifest, streams })
+
+      expect((await verifyBackup(BACKUP, { recoveryKey: client.peerId })).errors).to.deep.equal([])
+      await promote()
+      expect(await textsOf('orders')).to.deep.equal(['first', 'second'])
+    })
+
     it('copies a record that one node denies, although another node lags', async () => {
       await follow({}, await deceived((shard, node) => node === 2 ? [shard] : [{ ...shard, end: 1, commitEnd: 1 }]))
       await orders.append({ value: 'second' })

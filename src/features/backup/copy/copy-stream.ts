@@ -11,6 +11,7 @@ import {
 } from '../../../chain/index.js'
 import { ArchiveDamagedError, BrokenChainError, StreamUnavailableError, TrimmedError } from '../../../base/errors.js'
 import { inParallel } from '../../../base/in-parallel.js'
+import { ArchivedSegment } from '../../archive/store/archived-segment.js'
 import { encodeOpenProof } from '../../../protocols/open/codec.js'
 import { lostBlocks } from './lost-blocks.js'
 import { holesField, isInHole, lastBlockOf, timelineOf } from '../folder/manifest.js'
@@ -89,9 +90,10 @@ async function copyCut (
   before: BackedUpStream | undefined,
   context: CopyContext
 ): Promise<CopiedStream> {
-  const { stream: { id }, genesis, settings, isLocked, firstSegment, from, end, receipt, recoveries } = cut
+  const { stream: { id }, genesis, settings, firstSegment, from, end, receipt, recoveries } = cut
   const seals = await copySeals(cut, context)
   const lost = receipt == null ? [] : await copyMissing({ ...cut, seals }, before, context)
+  const isLocked = cut.seals == null ? receipt != null && before?.isLocked === true : await endsWithLock(cut, context)
   const openProof = firstSegment === 0 || lost[0]?.from === from
     ? undefined
     : (firstSegment === before?.firstSegment ? before.openProof : undefined) ??
@@ -110,6 +112,30 @@ async function copyCut (
     ...holesField(lost),
     ...recoveries.length === 0 ? {} : { recoveries: recoveries.map(({ id, number }) => ({ id, number })) }
   }
+}
+
+/**
+ * Returns true if a stream's copy ends with a seal that names no next segment. The nodes aren't asked, because a node
+ * that lags doesn't know of a lock yet.
+ *
+ * @throws {InvalidBackupError} if the file with that seal is damaged
+ */
+async function endsWithLock (cut: StreamCut, { folder }: CopyContext): Promise<boolean> {
+  const { stream, seals, receipt, lastSeal } = cut
+  if (lastSeal != null) {
+    return namedBySeal(stream.id, lastSeal.frameBytes) == null
+  }
+  const files = await folder.files(stream.id)
+  const object = files.sealed(seals!.length, receipt!.hash)
+  if (object == null) {
+    return false
+  }
+  const { segment } = segmentAt(cut, seals!.length)
+  const { next } = await ArchivedSegment.open(folder.store, object, segment, folder.verify).catch((err: unknown) => {
+    throw err instanceof ArchiveDamagedError ? folder.damaged(err.key, err.reason) : err
+  })
+
+  return next == null
 }
 
 /**

@@ -1,14 +1,6 @@
 /** Determines a stream's cut: the heights at which the stream begins and ends in one run of a backup. */
 
-import {
-  BlockKind,
-  bytesEqual,
-  decodeCertificate,
-  decodeGenesis,
-  decodeSeal,
-  fromBase64,
-  hashToId
-} from '../../../chain/index.js'
+import { bytesEqual, decodeCertificate, decodeGenesis, fromBase64, hashToId } from '../../../chain/index.js'
 import { StreamUnavailableError, TrimmedError } from '../../../base/errors.js'
 import { hashAt } from '../../../client/read/hash-at.js'
 import { WITHOUT_GAP_BLOCKS } from '../../../client/partition.js'
@@ -60,7 +52,6 @@ export interface StreamEnd extends BegunCut {
 
 /** The start and the end of a stream in this run, after it was verified that the stream continues the previous run. */
 export interface StreamCut extends StreamEnd {
-  readonly isLocked: boolean
   /** all seals up to the receipt's segment; absent if the backup has them already */
   readonly seals?: readonly CertifiedSeal[] | undefined
 }
@@ -142,8 +133,7 @@ function endsAt (before: BackedUpStream | undefined, end: Height): boolean {
 }
 
 /**
- * Completes a cut with the stream's seals, and with whether the stream is locked. The seal that locks the stream is
- * verified, so a single node can't pretend that the stream is locked.
+ * Completes a cut with the stream's seals.
  *
  * @param stored - the stream's first seals, which needn't be fetched again
  * @throws {InvalidBackupError} if the stream doesn't continue the previous run
@@ -156,7 +146,7 @@ export async function completeCut (
 ): Promise<StreamCut> {
   const { stream, from, end, receipt, lastSeal } = at
   if (receipt == null) {
-    return { ...at, isLocked: false }
+    return at
   }
   const seals = endsAt(before, end) ? undefined : await sealsBefore(stream, receipt, signal, stored)
   const all = [...seals ?? [], ...lastSeal == null ? [] : [lastSeal]]
@@ -166,10 +156,8 @@ export async function completeCut (
   if (before != null && before.end > from && !isCheckedLater && !await continues(stream, before, all, signal)) {
     throw lostBlocks(stream.name, `its block at height ${before.end - 1} is not the one in the backup`, before)
   }
-  const isLocked = before?.isLocked === true ||
-    (seals != null && await stream.refresh(signal) && await endsWithLock(stream, receipt, signal))
 
-  return { ...at, isLocked, seals }
+  return { ...at, seals }
 }
 
 /**
@@ -270,16 +258,4 @@ export function segmentSettingsOf (settings: BackedUpStream['settings'] & Partia
   const { name: _name, writers: _writers, readers: _readers, admins: _admins, ...others } = settings
 
   return others
-}
-
-/** Returns true if the block that the shards have signed last is a seal that ends the stream. */
-async function endsWithLock (stream: Partition, { end, hash }: Receipt, signal: AbortSignal): Promise<boolean> {
-  for await (const { frames } of stream.frames({ from: end - 1, until: end, signal })) {
-    const seal = frames.find(({ kind, lastHash }) => kind === BlockKind.seal && bytesEqual(lastHash, hash))
-    if (seal != null) {
-      return decodeSeal(seal.data().next().value!).successor == null
-    }
-  }
-
-  return false
 }

@@ -1,7 +1,7 @@
 /** What a backup has of a stream, for a recovery or a reader. */
 import { ArchivedSegment } from '../../archive/store/archived-segment.js'
 import { InvalidBackupError } from '../../../base/errors.js'
-import { decodeCertificate, fromBase64, restOfFrame } from '../../../chain/index.js'
+import { decodeCertificate, fromBase64, namedBySeal, restOfFrame } from '../../../chain/index.js'
 import { foundCatalog } from '../../../cluster/state/catalog-state.js'
 import { decodeOpenProof } from '../../../protocols/open/codec.js'
 import { framesOfSegment, sealsOf, segmentsOf } from './backed-up-frames.js'
@@ -120,7 +120,9 @@ class BackupSource implements RecoverySource {
     if (sealFrame != null) {
       this.#seals.push({ frameBytes: sealFrame, certificate: this.#receipt! })
     }
-    this.newest = await this.#openProofAt(sealFrame == null || this.#stream.isLocked ? Math.max(0, last) : last + 1)
+    // The seal decides this, because a run of an earlier version may not have marked a locked stream as locked.
+    const hasNext = sealFrame != null && namedBySeal(this.#stream.id, sealFrame) != null
+    this.newest = await this.#openProofAt(hasNext ? last + 1 : Math.max(0, last))
   }
 
   async seals (from: number, limit: number): Promise<readonly CertifiedSeal[]> {

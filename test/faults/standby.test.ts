@@ -627,6 +627,21 @@ describe('a standby', () => {
       expect(standby.statuses.flatMap(({ written }) => written?.missing ?? [])).to.deep.equal([])
     })
 
+    it('keeps up while a follower answers, but lags behind its master', async () => {
+      await follow()
+      const { peerId: master } = await cluster.masterOf(client, orders)
+      const follower = cluster.file.nodes.find(({ peerId }) => peerId !== master)!.peerId
+      cluster.world.network.cut(master, follower)
+
+      for (let number = 0; number < 12; number++) {
+        await orders.append({ value: String(number) })
+        const { written, moment } = await standby.next()
+
+        expect(written!.missing).to.deep.equal([])
+        expect(cluster.now() - moment!.getTime()).to.be.below(3_000)
+      }
+    })
+
     it('copies the lock of a stream, although a node has not learned of that lock', async () => {
       await orders.alter({ segmentBytes: 128 * 1024 })
       await orders.append({ value: 'second' })

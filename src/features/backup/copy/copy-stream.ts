@@ -390,8 +390,10 @@ async function copyRange (
     }
     await writer?.finish(signed.get(at))
   }
+  // The option is never false, because a shard that lags would then end the read early.
+  const fresh = cut.hasSilentShard === true ? true : undefined
   try {
-    for await (const batch of stream.frames({ from, until, fresh: cut.hasSilentShard, signal })) {
+    for await (const batch of stream.frames({ from, until, fresh, signal })) {
       // The first batch may contain blocks below the requested height. These blocks are left out.
       const frames = batch.frames.filter(frame => frame.end > at)
         .map(frame => frame.height < at ? restOfFrame(frame, at) : frame)

@@ -221,6 +221,23 @@ describe('reads over HTTP', () => {
       await events.return()
     })
 
+    it('get no trimmed record from the shared pages of a node that has no copy of the stream', async () => {
+      const [stream, path] = await create({ replication: 1 })
+      const nodes = [0, 1, 2].map(index => HttpClient.of(cluster, index, signerOf(cluster.operatorKey)))
+      const { offset } = await http.get(path)
+      const followers = await Promise.all(nodes.map(async node => await node.events(`${path}?offset=now&live=sse`)))
+      await stream.append({ value: '1' })
+      await Promise.all(followers.map(nextData))
+      await stream.trim({ before: 'end' })
+      await cluster.sleep(200)
+      const polls = await Promise.all(
+        nodes.map(async node => await node.get(`${path}?offset=${offset}&live=long-poll`))
+      )
+      await Promise.all(followers.map(async events => await events.return()))
+
+      expect(polls.map(({ status }) => status)).to.deep.equal([410, 410, 410])
+    })
+
     it('get 410 beyond the end, and in a new stream of the same name', async () => {
       const [stream, path] = await create()
       const { offset } = await http.post(path, '1')

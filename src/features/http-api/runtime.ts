@@ -33,7 +33,7 @@ export interface HttpRuntime {
   readonly clusterLevel: ClusterLevel
   readonly catalogStream: Pick<CatalogStream, 'catchUp' | 'recheck' | 'submit'>
   readonly catchUpGate: Pick<CatchUpGate, 'passed'>
-  readonly heads: Pick<StreamHeads, 'of'>
+  readonly heads: Pick<StreamHeads, 'mayHaveEnded' | 'of'>
   /** a client with the node's key, which may read everything. So each route has to check its caller's permission */
   readonly client: CoreClient
   readonly creator: Pick<StreamCreator, 'create'>

@@ -1,6 +1,5 @@
 /** One read at the end of each partition, which all live readers of that partition share. */
 import { ClosedError, LostBlocksError } from '../../../base/errors.js'
-import { startHeightOf } from '../../../chain/index.js'
 import { PAGE_BYTES, weightOf } from './page.js'
 import { recoveryBeforeOffset } from './partition-end.js'
 import type { Height, StreamId } from '../../../chain/index.js'
@@ -60,15 +59,18 @@ export class PartitionFollower {
     }
   }
 
-  /** Returns the pages from a height on; undefined if some of them are no longer in memory, or were trimmed. */
+  /** Returns the pages from a height on; undefined if some of them are no longer in memory, or may be trimmed. */
   pagesFrom (height: Height): readonly Page[] | undefined {
-    const head = this.#runtime.heads.of(this.#partition.id)
-    const isKept = height >= this.end || (head != null && height >= startHeightOf(head.descriptor))
-    if (!isKept || height < (this.#recent[0]?.from ?? this.end)) {
+    if (height < (this.#recent[0]?.from ?? this.end)) {
       return undefined
     }
+    const pages = this.#recent.slice(this.#recent.findLastIndex(({ end }) => end <= height) + 1)
+    const first = pages[0]?.blocks.find(block => block.height >= height)
+    // A node without a copy of the stream doesn't learn of trims, but a trim can only remove sealed records.
+    const mayBeSealed = first != null &&
+      this.#runtime.heads.mayHaveEnded(this.#partition.id, { baseHeight: first.height })
 
-    return this.#recent.slice(this.#recent.findLastIndex(({ end }) => end <= height) + 1)
+    return mayBeSealed ? undefined : pages
   }
 
   /** Returns true if the follower has begun at this height, or has recently read the record before it. */

@@ -585,6 +585,31 @@ describe('reads over HTTP', () => {
       expect((await http.get(`${path}?offset=${id}`)).status).to.equal(200)
     })
 
+    it('send no record of an erased key that a compaction has removed while their node was paused', async () => {
+      const [stream, path] = await create({ compact: true })
+      for (let count = 0; count < 24; count++) {
+        await stream.append({ key: 'ada', value: `${count}`.padEnd(100_000) })
+      }
+      const [user] = await userWith({ rights: ['read'], streams: stream.name, quota: { bytesPerSecond: 200_000 } })
+      const events = await user.events(`${path}?offset=-1&live=sse`)
+      await nextData(events)
+      await cluster.sleep(500)
+      const { process } = cluster.cellsOf(1)[0]!.life!
+      process.stop()
+      try {
+        await cluster.sleep(20_000)
+        await stream.compact()
+        await stream.eraseKey('ada', { delayMs: 0 })
+      } finally {
+        process.goOn()
+      }
+      const next = await nextData(events)
+      await events.return()
+      await cluster.untilConnected()
+
+      expect(next?.id).to.equal(undefined)
+    })
+
     it('count a rate for everyone once, whether or not their node is the master', async () => {
       const [stream, path] = await create()
       const grant = { subject: '*', streams: stream.name }

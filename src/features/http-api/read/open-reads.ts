@@ -30,7 +30,7 @@ export class OpenRead {
   #lastDue: Height | undefined
   /** the bytes that have counted against the client's quota */
   #chargedBytes = 0
-  /** true while the read waits for its quota with records that it has already read */
+  /** true while the read waits for its turn with records that it has already read */
   #holdsRecords = false
 
   constructor (runtime: HttpRuntime, streams: Streams, call: Call, target: Target, partition: StreamId) {
@@ -58,9 +58,7 @@ export class OpenRead {
     if (this.#runtime.access.rates.isBounded) {
       const waitMs = reply.status == null ? WAIT_MS : Infinity
       const use = { caller, stream: this.partition, used: { bytes, blocks: 0 }, waitMs, signal: this.signal }
-      this.#holdsRecords = bytes > 0
       await useQuota(this.#runtime, { ...use, right: 'read' })
-      this.#holdsRecords = false
       this.#chargedBytes += bytes
     }
   }
@@ -82,9 +80,11 @@ export class OpenRead {
    */
   async inTurn (bytes: number, send: () => Promise<void>): Promise<void> {
     const { admission, catchUpGate } = this.#runtime
+    this.#holdsRecords = bytes > 0
     await this.charge(bytes)
     await catchUpGate.passed()
     await admission.slice(this.call.lane, { bytes, isLong: () => bytes > LONG_BYTES }, async () => {
+      this.#holdsRecords = false
       this.signal.throwIfAborted()
       await send()
     })
@@ -115,7 +115,7 @@ export class OpenRead {
     }
     // An erasure doesn't name the records that a compaction or a trim has removed since they were read.
     if (lastDue !== this.#lastDue && this.#holdsRecords) {
-      this.end(new BusyError('Records were erased while this read was waiting for its quota. Repeat the request'))
+      this.end(new BusyError('Records were erased while this read was waiting for its turn. Repeat the request'))
     }
     this.#lastDue = lastDue
     const refusal = this.#streams.whyNot(caller, this.#target, 'read') ?? this.#whyOutgrown()

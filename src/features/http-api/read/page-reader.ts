@@ -11,6 +11,7 @@ import type { Selector } from '../../../chain/records/selector.js'
 import type { Partition } from '../../../client/partition.js'
 import type { StreamBlock } from '../../../client/read/block.js'
 import type { RequestMemory } from '../../logins/server/request-memory.js'
+import type { HttpRuntime } from '../runtime.js'
 import type { PartitionFollower, PartitionFollowers } from './follower.js'
 import type { Delivery, Page } from './page.js'
 import type { PartitionEnd } from './partition-end.js'
@@ -31,6 +32,7 @@ export interface PageReaderOptions {
   readonly client: string
   readonly memory: RequestMemory
   readonly followers: PartitionFollowers
+  readonly catalog: HttpRuntime['catalog']
   readonly clock: Clock
   readonly signal: AbortSignal
 }
@@ -51,7 +53,7 @@ export class PageReader {
     start: Start,
     { height, isClosed }: Pick<PartitionEnd, 'height' | 'isClosed'>
   ): AsyncGenerator<Delivery> {
-    const { selector, horizon } = this.#options
+    const { selector } = this.#options
     const end = start === 'start' ? height : Math.max(start, height)
     // A search always runs, because the nodes have to check its selector.
     if (selector == null && end === (start === 'start' ? 0 : start)) {
@@ -60,21 +62,10 @@ export class PageReader {
     }
     const release = await reserveRead(this.#options)
     try {
-      let blocks: StreamBlock[] = []
-      let bytes = 0
-      // Without `fresh`, a read could end early while the stream has no master, and the response would skip the rest.
-      for await (const batch of this.#read({ from: start, until: end, horizon, fresh: true })) {
-        for (const block of batch) {
-          if (bytes >= PAGE_BYTES) {
-            yield* lent(deliveryOf({ blocks, end: blocks.at(-1)!.height + 1 }, false))
-            blocks = []
-            bytes = 0
-          }
-          blocks.push(block)
-          bytes += weightOf(block)
-        }
+      let rest: Start | undefined = start
+      while (rest != null) {
+        rest = yield* this.#untilErasure(rest, end, isClosed)
       }
-      yield* lent({ ...deliveryOf({ blocks, end }, true), isClosed })
     } finally {
       release()
     }
@@ -128,6 +119,44 @@ export class PageReader {
     } finally {
       release()
     }
+  }
+
+  /**
+   * Yields the records up to an end. If an erasure becomes due first, it drops what it has read ahead, and returns
+   * where to continue. The erasure doesn't name records that a compaction or a trim has removed since they were read.
+   */
+  async *#untilErasure (start: Start, end: Height, isClosed: boolean): AsyncGenerator<Delivery, Start | undefined> {
+    const { catalog, partition } = this.#options
+    const lastDue = catalog.lastDue.get(partition.id)
+    let rest = start
+    for await (const delivery of this.#deliveries(start, end, isClosed)) {
+      if (catalog.lastDue.get(partition.id) !== lastDue) {
+        return rest
+      }
+      rest = delivery.end
+      yield* lent(delivery)
+    }
+
+    return undefined
+  }
+
+  async *#deliveries (start: Start, end: Height, isClosed: boolean): AsyncGenerator<Delivery> {
+    const { horizon } = this.#options
+    let blocks: StreamBlock[] = []
+    let bytes = 0
+    // Without `fresh`, a read could end early while the stream has no master, and the response would skip the rest.
+    for await (const batch of this.#read({ from: start, until: end, horizon, fresh: true })) {
+      for (const block of batch) {
+        if (bytes >= PAGE_BYTES) {
+          yield deliveryOf({ blocks, end: blocks.at(-1)!.height + 1 }, false)
+          blocks = []
+          bytes = 0
+        }
+        blocks.push(block)
+        bytes += weightOf(block)
+      }
+    }
+    yield { ...deliveryOf({ blocks, end }, true), isClosed }
   }
 
   /** Yields what the follower has read beyond a position, and returns the position after that. */

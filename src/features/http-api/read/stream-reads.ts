@@ -78,7 +78,7 @@ export class HttpReads {
 
   async #send (read: OpenRead, partition: Partition, query: ReadQuery): Promise<void> {
     const { followers, memory } = this.#parts
-    const { clock } = this.#runtime
+    const { catalog, clock } = this.#runtime
     const { call, signal } = read
     const offset = query.offset === START || query.offset === NOW ? undefined : parseOffset(query.offset, partition.id)
     await read.charge(0) // A client that is over its quota must not cause any work.
@@ -86,7 +86,7 @@ export class HttpReads {
     const horizon = offset?.horizon ?? (continuesFrom(query) ? 0 : end.horizon)
     const selector = query.selection?.selector
     const { client } = call.caller
-    const reader = new PageReader({ partition, selector, horizon, client, memory, followers, clock, signal })
+    const reader = new PageReader({ partition, selector, horizon, client, memory, followers, catalog, clock, signal })
     const start = offset?.height ?? await startOf(query, partition, reader, end, signal)
     const format = new BodyFormat(partition.settings, call.hasEnvelopes)
     const response = new ReadResponse({ read, format, horizon, cursor: query.cursor, clock })

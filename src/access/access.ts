@@ -14,7 +14,7 @@ import { findEscapedDenial, indirectOperationOf, isEscapedByAllow, shareGroupIn 
 import { Rates } from './quotas.js'
 import { refusalOf } from './refusal.js'
 import { ALL, covers, isPattern, rulesFor, findGrant, isOperator, grantedNameOf } from './rules.js'
-import { isUserId } from './users.js'
+import { ANONYMOUS, isUserId } from './users.js'
 import type { CatenaryError, StreamRemovedError } from '../base/errors.js'
 import type { Clock } from '../base/clock.js'
 import type { Credential, Height, PassedOn, StreamId, Timestamp } from '../chain/index.js'
@@ -325,6 +325,11 @@ export class Access {
   /** Returns true if a peer has any grant besides those to everyone. */
   hasOwnGrant (peer: string): boolean {
     return this.#grants.hasAnyGrant(peer, true)
+  }
+
+  /** Returns true for a user, and for a key with a grant of its own. Anyone can create any number of other keys. */
+  isKnown (peer: string): boolean {
+    return peer !== ANONYMOUS && (isUserId(peer) || this.hasOwnGrant(peer))
   }
 
   /** Returns true if an ACL denies a right to a peer or to the issuer of its credential, whatever their grants are. */

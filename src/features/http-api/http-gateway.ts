@@ -199,11 +199,12 @@ export class HttpGateway {
 
   /** Returns false for a caller that a foreign page can act as. Such a page can create a key, and log in with it. */
   async #isKnownCaller (caller: HttpCaller): Promise<boolean> {
-    if (caller.peer !== ANONYMOUS && !this.#callers.isKnown(caller)) {
+    const { access } = this.#runtime
+    if (caller.peer !== ANONYMOUS && !access.isKnown(caller.peer)) {
       await this.#streams.catchUp(caller) // Another node may just have granted a right.
     }
 
-    return this.#callers.isKnown(caller)
+    return access.isKnown(caller.peer)
   }
 
   async #fail ({ host }: Pick<Sender, 'host'>, request: IncomingMessage, reply: Reply, err: unknown): Promise<void> {

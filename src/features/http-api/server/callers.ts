@@ -1,7 +1,7 @@
 /** Finds out who has sent a request. A login belongs to one request, because proxies share their connections. */
 import { createHmac } from 'node:crypto'
 import { BlockList, isIP } from 'node:net'
-import { ANONYMOUS, isUserId } from '../../../access/users.js'
+import { ANONYMOUS } from '../../../access/users.js'
 import { addressGroupOf } from '../../../base/address-group.js'
 import { withDeadline } from '../../../base/deadline.js'
 import { InvalidArgumentError } from '../../../base/errors.js'
@@ -90,14 +90,9 @@ export class Callers {
     const login = authorization == null
       ? this.#loginWithoutHeader(connection, sender)
       : await this.#logInSoon(authorization, sender, signal)
-    const client = this.isKnown(login) ? login.peer : addressGroupOf(sender.host)
+    const client = this.#runtime.access.isKnown(login.peer) ? login.peer : addressGroupOf(sender.host)
 
     return { ...login, ...sender, client, clientId: '' }
-  }
-
-  /** Returns true for a user, and for a key with a grant of its own. Anyone can create any number of other keys. */
-  isKnown ({ peer }: Pick<Login, 'peer'>): boolean {
-    return peer !== ANONYMOUS && (isUserId(peer) || this.#runtime.access.hasOwnGrant(peer))
   }
 
   /** Returns the error for a caller whose login has expired, or whose password was deleted, since it was checked. */

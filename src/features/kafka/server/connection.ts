@@ -97,7 +97,9 @@ export interface ConnectionOptions {
   readonly hasAnyRight: (peer: string) => boolean
   /** returns the name of the client in errors @default its peer id */
   readonly principalOf?: (client: Pick<Session, 'connection' | 'peer'>) => string
-  readonly onLogin?: (peer: string) => void
+  /** returns the name under which a login gets its shares of memory, time and connections @default its peer id */
+  readonly clientOf?: (peer: string) => string
+  readonly onLogin?: (client: string) => void
   readonly admission: Pick<Admission, 'run' | 'slice'>
   /** returns true while Produce requests should begin in rounds (see `Rounds`) @default never */
   readonly needsRounds?: () => boolean
@@ -114,6 +116,8 @@ export class Connection {
   exchange: Session['connection']['exchange']
   /** the peer id that the client has logged in as; the anonymous peer id until then */
   #peer: string
+  /** the name under which this connection's requests take memory */
+  #client: string
   readonly #host: string
   /** when the login expires, by the monotonic clock */
   #loginEndsMs = Infinity
@@ -159,6 +163,7 @@ export class Connection {
     this.#options = options
     this.#rounds = new Rounds(clock, options.needsRounds ?? (() => false))
     this.#peer = peer
+    this.#client = peer
     this.#host = socket.remoteAddress ?? ''
     this.#lane = new Lane(`${peer} ${this.#host}`) // Until they log in, clients are told apart by their addresses.
     this.#stopTimer = clock.after(FIRST_REQUEST_MS, () => {
@@ -269,11 +274,12 @@ export class Connection {
 
   logIn (peer: string, lifetimeMs: number): void {
     if (peer !== this.#peer) {
-      this.#lane = new Lane(peer)
+      this.#client = this.#options.clientOf?.(peer) ?? peer
+      this.#lane = new Lane(this.#client)
     }
     this.#peer = peer
     this.#loginEndsMs = this.#options.clock.nowMs() + lifetimeMs
-    this.#options.onLogin?.(peer)
+    this.#options.onLogin?.(this.#client)
   }
 
   /**
@@ -352,14 +358,14 @@ export class Connection {
     const isSmall = size <= SMALL_BYTES_MAX
     // Every connection may have one small request even if the memory is used up, so that heartbeats and logins
     // continue.
-    if (this.#releaseFirst != null || (isSmall && this.#inFlight === 0) || memory.admits(this.#peer, size)) {
-      this.#releaseFirst ??= memory.take(this.#peer, size)
+    if (this.#releaseFirst != null || (isSmall && this.#inFlight === 0) || memory.admits(this.#client, size)) {
+      this.#releaseFirst ??= memory.take(this.#client, size)
       return true
     }
     // A small request needs no callback: it continues when this connection's other requests are answered.
     if (!isSmall) {
       this.#isWaiting = true
-      memory.onAdmitted(this.#peer, size, () => {
+      memory.onAdmitted(this.#client, size, () => {
         this.#continue()
       })
     }

@@ -4,7 +4,8 @@ import { RESERVED_BYTES_PER_PEER } from '../../src/features/logins/server/reques
 import { makePassword } from '../../src/features/logins/signed-password.js'
 import { signerOf } from '../../src/transport/keys.js'
 import { VirtualCluster } from '../cluster/virtual-cluster.js'
-import { throwIfFailed } from '../features/kafka/acl-client.js'
+import { HttpClient } from '../features/http-api/http-client.js'
+import { createAcls, throwIfFailed } from '../features/kafka/acl-client.js'
 import { RawClient } from '../features/kafka/raw-client.js'
 import { connectToGateway, gatewayWithSockets } from '../simulation/node/sim-socket.js'
 import type { Socket } from 'node:net'
@@ -48,5 +49,24 @@ describe('keys at a gateway', () => {
     await known.ask('Metadata', 4, { topics, allowAutoTopicCreation: false })
 
     expect(cluster.now() - beganMs).to.be.below(5_000)
+  })
+
+  it("can't find a stream that is denied to them with a PUT for one of its partitions", async () => {
+    const key = signerOf(cluster.newKey())
+    await operator.createStream('orders', { content: 'records', partitions: 2 })
+    await operator.access.grant({ subject: key.peerId, rights: ['create'], streams: 'o*' })
+    await operator.access.grant({ subject: '@nodes', rights: ['admin'], streams: 'o*' })
+    const [admin] = await logInToKafka(signerOf(cluster.operatorKey))
+    await createAcls(
+      admin,
+      ['orders', 'offers'].map(pattern => ({ user: key.peerId, operation: 'ALL', pattern, isDenial: true }))
+    )
+    const http = HttpClient.of(cluster, 0, key)
+    const statuses = []
+    for (const name of ['orders/0', 'orders/1', 'offers/0', 'offers/1', 'other/1']) {
+      statuses.push((await http.put(`stream/${name}`)).status)
+    }
+
+    expect(statuses).to.deep.equal([403, 403, 403, 403, 201])
   })
 })

@@ -3,9 +3,12 @@ import { mock } from 'node:test'
 import { expect } from 'chai'
 import { POLL_EVERY_MS } from '../../src/actors/maintenance/head-poller.js'
 import { HeadClaims } from '../../src/actors/sealed/head-claims.js'
+import { backup, restore } from '../../src/features/backup/index.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { collect } from '../cluster/keyed-records.js'
+import { mountStore } from '../cluster/memory-directory.js'
 import { VirtualCluster } from '../cluster/virtual-cluster.js'
+import { takeLines } from '../node-logs.js'
 import type { Client, Stream } from '../../src/api/surface.js'
 import type { ReadRequest } from '../../src/protocols/read/service.js'
 import type { NodeRuntime } from '../../src/node/runtime.js'
@@ -15,6 +18,7 @@ import type { VirtualOptions } from '../cluster/virtual-cluster.js'
 const NEWS_MS = 500
 const TRIM_DELAY_MS = 1_000
 const SEGMENT_BYTES = 64 * 1024
+const BACKUP = '/virtual/backup'
 
 describe('the head of a stream, in a cluster that loses all gossip', () => {
   let cluster: VirtualCluster
@@ -379,6 +383,29 @@ describe('the head of a stream, in a cluster that loses all gossip', () => {
     await eventually('it is purged', () => indexes().every(index => runtimeOf(index).catalog.isPurged(orders.id)))
 
     expect(indexes().map(index => runtimeOf(index).heads.isLocked(orders.id))).to.deep.equal(Array(5).fill(false))
+  })
+
+  it('begins again when a locked stream is purged and restored', async () => {
+    await start([0, 1, 2])
+    for (let count = 0; count < 20; count++) {
+      await orders.append({ value: 'x'.repeat(SEGMENT_BYTES / 10) })
+    }
+    await orders.lock()
+    const unmount = mountStore(BACKUP, cluster.world.bucket.newMemory())
+    try {
+      await backup(client, BACKUP)
+      await client.removeStream('orders', { graceMs: 0 })
+      await eventually('its files are deleted', () => indexes().every(index => filesOn(index) === 0))
+      await cluster.sleep(NEWS_MS)
+      takeLines()
+
+      const { skipped } = await restore(client, BACKUP, { streams: ['orders'] })
+      expect(skipped).to.deep.equal([])
+      expect(String(takeLines())).not.to.include('has moved back')
+    } finally {
+      unmount()
+    }
+    await (await client.openStream('orders')).verify()
   })
 
   describe('about which one node lies', () => {

@@ -304,6 +304,10 @@ export class StreamHeads {
 
   #changed (stream: StreamId): void {
     const { catalog, events } = this.#options
+    // The list still changes while a purged stream is deleted, and a restore may bring it back with an earlier head.
+    if (catalog.isPurged(stream)) {
+      return
+    }
     const { baseHeight } = this.of(stream)!.descriptor
     const before = this.#heights.get(stream) ?? 0
     const isRecovered = before < (catalog.lastRecoveryOf(stream)?.recovery.resumeAt ?? 0)

@@ -255,9 +255,34 @@ describe('a node with the only copy of a stream', () => {
     expect(blocks.map(block => block.text())).to.deep.equal(['one', 'two'])
   })
 
+  it('keeps the drain of another operator if a forced removal is refused', async () => {
+    await start(4, {})
+    const orders = await client.createStream('orders', { replication: 1 })
+    await assign(orders, [0])
+    await cluster.sleep(3_000)
+    const remover = await cluster.operator()
+    const catalog = remover.admin[2]
+    const command = catalog.command.bind(catalog)
+    catalog.command = async (change, signal) => {
+      if (change.nodeDraining != null) {
+        await assign(orders, [3])
+        await orders.lock()
+        await client.cluster.drain(peerOf(3))
+      }
+      return await command(change, signal)
+    }
+
+    expect(await failureOf(remover.cluster.remove(peerOf(3), { force: true }))).to.have.property(
+      'name',
+      'NodeLossError'
+    )
+    const nodes = await client.cluster.nodes()
+    expect(nodes.filter(({ draining }) => draining != null).map(({ peerId }) => peerId)).to.deep.equal([peerOf(3)])
+  })
+
   /** Starts a stream on the fifth node. The fourth node dies when it is asked to open the stream's next segment. */
-  async function startWithFailingSuccessor (): Promise<Stream> {
-    await start(5, {})
+  async function startWithFailingSuccessor (options: VirtualOptions = {}): Promise<Stream> {
+    await start(5, options)
     const orders = await client.createStream('orders', { replication: 1 })
     await assign(orders, [4])
     await orders.append('one')
@@ -305,6 +330,22 @@ describe('a node with the only copy of a stream', () => {
     cluster.killNode(4)
     await orders.append('two')
     await orders.verify()
+  })
+
+  it("keeps a trimmed segment's file until the stream's next node has opened the next segment", async () => {
+    const orders = await startWithFailingSuccessor({ trimDelayMs: 1_000 })
+    await client.admin[2].command({ shardsAssigned: { streamId: idToHash(orders.id), peers: [peerOf(3)] } })
+    await orders.trim({ before: 'end' })
+    for (let restarts = 0; restarts < 2; restarts++) {
+      await cluster.sleep(10_000)
+      await cluster.stopNode(4)
+      await cluster.startNode(4)
+    }
+
+    await cluster.startNode(3)
+    await orders.append('two')
+    await orders.verify()
+    await eventually('the trimmed files are deleted', () => cluster.pathsOf(4, orders.id).length === 0)
   })
 
   for (const state of ['up', 'down']) {

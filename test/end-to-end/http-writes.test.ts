@@ -499,29 +499,68 @@ describe('writes over HTTP', () => {
 })
 
 describe('a large request over HTTP', () => {
+  const body = numbers(10_000)
+  let cluster: VirtualCluster
+  let client: Client
+  let orders: Stream
+  let master: string
+
+  beforeEach(async () => {
+    cluster = await VirtualCluster.start(4, { http: true })
+    client = await cluster.operator()
+    orders = await client.createStream('orders', { content: 'records', replication: 1, frameBytesMax: 4096 })
+    master = (await orders.info()).master!.peerId
+  })
+
+  afterEach(async () => {
+    await cluster.stop()
+  })
+
+  function clientAfterMaster (distance: number): HttpClient {
+    return HttpClient.of(cluster, (cluster.indexOf(master) + distance) % 4)
+  }
+
+  async function loseAllRecords (): Promise<void> {
+    cluster.killNode(cluster.indexOf(master))
+    await client.cluster.remove(master, { force: true, acceptLoss: true })
+    await client.recoverStream('orders', { acceptLoss: true })
+  }
+
   for (const [label, headers] of Object.entries({ without: {}, with: withKey('a') })) {
     it(`fails if a recovery loses its first parts, ${label} an Idempotency-Key`, async () => {
-      const cluster = await VirtualCluster.start(4, { http: true })
-      try {
-        const client = await cluster.operator()
-        const orders = await client.createStream('orders', { content: 'records', replication: 1, frameBytesMax: 4096 })
-        const dead = (await orders.info()).master!.peerId
-        const http = HttpClient.of(cluster, (cluster.indexOf(dead) + 1) % 4)
-        const body = numbers(10_000)
-        const answer = http.post('stream/orders', body, headers)
-        await collect(orders.stream({ follow: true, limit: 1_000 }))
-        cluster.killNode(cluster.indexOf(dead))
-        await client.cluster.remove(dead, { force: true, acceptLoss: true })
-        await client.recoverStream('orders', { acceptLoss: true })
+      const http = clientAfterMaster(1)
+      const answer = http.post('stream/orders', body, headers)
+      await collect(orders.stream({ follow: true, limit: 1_000 }))
+      await loseAllRecords()
 
-        expect(problemIn(await answer)).to.equal('503 LostBlocksError')
-        succeeded(await http.post('stream/orders', body, headers))
-        expect((await http.get('stream/orders')).text).to.equal(body)
-      } finally {
-        await cluster.stop()
-      }
+      expect(problemIn(await answer)).to.equal('503 LostBlocksError')
+      succeeded(await http.post('stream/orders', body, headers))
+      expect((await http.get('stream/orders')).text).to.equal(body)
     })
   }
+
+  it('fails without a further part if another request learns of the loss first', async () => {
+    const http = clientAfterMaster(1)
+    const answers = ['a', 'b'].map(async key => await http.post('stream/orders', body, withKey(key)))
+    await collect(orders.stream({ follow: true, limit: 2_000 }))
+    await loseAllRecords()
+
+    expect((await Promise.all(answers)).map(({ status }) => status)).to.deep.equal([503, 503])
+    expect((await http.get('stream/orders')).text).to.equal('[]')
+  })
+
+  it('fails as a repeat if a recovery loses the parts that another node has written', async () => {
+    const startMs = cluster.now()
+    succeeded(await clientAfterMaster(1).post('stream/orders', body, withKey('a')))
+    const http = clientAfterMaster(2)
+    const answer = http.post('stream/orders', body, withKey('a'))
+    await cluster.sleep((cluster.now() - startMs) / 2)
+    await loseAllRecords()
+
+    expect((await answer).status).to.equal(503)
+    succeeded(await http.post('stream/orders', body, withKey('a')))
+    expect(envelopesIn(await http.get('records/orders'))).to.have.length(10_000)
+  })
 })
 
 describe('the HTTP API below level 3', () => {

@@ -10,6 +10,7 @@ import {
   ClosedError,
   DeadlineError,
   KeyConflictError,
+  LostBlocksError,
   PartitionsChangedError,
   ProtocolError,
   QuotaError,
@@ -233,6 +234,12 @@ export class SharedWriter {
     }
     for (const { result } of appends) {
       result.reject(err)
+    }
+    // The waiting appends may continue the lost ones, so their callers have to learn of the loss too.
+    if (err instanceof LostBlocksError) {
+      for (const { result } of lane.waiting.splice(0)) {
+        result.reject(err)
+      }
     }
     // If the partition is unavailable, the waiting appends fail too. Otherwise each frame would wait for its own
     // deadline.

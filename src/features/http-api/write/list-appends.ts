@@ -12,6 +12,7 @@ import {
 import { partitionOfKey } from '../../../chain/records/partitioner.js'
 import { ANY_HORIZON } from '../../../client/read/stream-reads.js'
 import { HttpError } from '../problem.js'
+import { recoveryBeforeOffset } from '../read/partition-end.js'
 import { COUNT_HEADER } from './batch.js'
 import type { Height, StreamId, StreamRecord } from '../../../chain/index.js'
 import type { CoreStream, StreamAppendOptions } from '../../../client/core-stream.js'
@@ -67,6 +68,9 @@ export async function appendLists (
     const options = { ...condition, partition: hasKey ? undefined : partition }
     const result = await appendForClient(stream, batch, options, written)
     const target = await partitionWithNumber(stream, result.partition)
+    if (written?.partition === target.id) {
+      await checkNotLost(target, written.end, result.height)
+    }
     const isRepeat = result.repeated === true
     let stored: readonly StreamBlock[] = []
     if (isRepeat) {
@@ -104,6 +108,18 @@ async function appendForClient (
       throw new HttpError(503, err)
     }
     return await stream.append(blocks, options)
+  }
+}
+
+/**
+ * The node's writer only notices the loss of its own records, and not that of a batch which another node has written.
+ *
+ * @throws {HttpError} if a recovery below the height `next` has lost the batch that ends at `end`
+ */
+async function checkNotLost (partition: Partition, end: Height, next: Height): Promise<void> {
+  const lost = await recoveryBeforeOffset(partition, end, next)
+  if (lost != null) {
+    throw new HttpError(503, new LostBlocksError(lost.stream, lost.id, lost.cut, lost.resumeAt))
   }
 }
 

@@ -307,6 +307,27 @@ describe('a backup', () => {
     })
   })
 
+  it('restores a stream from a newest run that lacks a locked stream which was restored earlier', async () => {
+    await start(3)
+    await (await client.createStream('closed', { replication: 1 })).lock()
+    await (await client.createStream('orders')).append('one')
+    await backup(client, BACKUP)
+    await replaceCluster()
+    await restore(client, BACKUP)
+    const closed = await client.openStream('closed')
+    const node = [0, 1, 2].find(index => cluster.pathsOf(index, closed.id).length > 0)!
+    await cluster.stopNode(node)
+    const orders = await client.openStream('orders')
+    await orders.append('two')
+    expect(await failureOf(backup(await cluster.operator(), BACKUP))).to.be.instanceOf(StreamUnavailableError)
+    await cluster.startNode(node)
+    await orders.remove({ graceMs: 0 })
+    await eventually('the stream is purged', async () => (await client.listRemoved()).length === 0)
+
+    expect(await restore(client, BACKUP, { streams: ['orders'] })).to.deep.include({ run: 3, skipped: [] })
+    expect(await textsOf('orders')).to.deep.equal(['one', 'two'])
+  })
+
   it('brings back all partitions of a purged stream, although its last run lacks one', async () => {
     await start(3)
     const wide = await client.createStream('wide', { partitions: 2, replication: 1 })

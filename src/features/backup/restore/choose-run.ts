@@ -24,7 +24,7 @@ export async function runToRecover (
   state: CatalogState,
   names: readonly string[] | undefined
 ): Promise<Runs> {
-  if (isOfWholeCluster(runs.chosen, state)) {
+  if (await isOfWholeCluster(runs, state)) {
     return await runOfAll(runs)
   }
 
@@ -33,13 +33,28 @@ export async function runToRecover (
   return names == null ? runs : await runOfNamed(runs, names)
 }
 
-/** Returns true if the cluster was restored, and its backup has no later run with the streams that it has lost. */
-export function isOfWholeCluster (newest: Manifest, state: CatalogState): boolean {
-  const { missing = [] } = newest
+/**
+ * Returns true if the cluster was restored, and its backup has no later run with the streams that it has lost.
+ *
+ * @param runs - with the newest run chosen
+ */
+export async function isOfWholeCluster (runs: Runs, state: CatalogState): Promise<boolean> {
+  if (predatesRestore(runs.chosen, state)) {
+    return true
+  }
 
   // A restore that skips some streams ends with a run of the new nodes, which lacks those streams.
-  return predatesRestore(newest, state) ||
-    namedStreams(state).some(named => missing.includes(named.name) && awaitsRestore(state, named))
+  const { missing = [] } = runs.chosen
+  const lacked = namedStreams(state).filter(named => missing.includes(named.name) && awaitsRestore(state, named))
+  for (const { stream } of lacked) {
+    // A locked stream is restored without a recovery. Only a run of the new nodes shows that they have got it.
+    const found = await runs.newest(stream)
+    if (found == null || predatesRestore(found.manifest, state)) {
+      return true
+    }
+  }
+
+  return false
 }
 
 /** Like `runToRecover`, for copies. */

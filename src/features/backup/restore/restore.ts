@@ -124,7 +124,7 @@ export async function restore (
   }
   const state = await currentCatalog(client, cluster, signal)
   const runs = chosen == null ? await runToRecover(opened, state, options.streams) : opened
-  if (chosen == null && isOfWholeCluster(opened.chosen, state) && predatesRestore(runs.chosen, state)) {
+  if (chosen == null && predatesRestore(runs.chosen, state) && await isOfWholeCluster(opened, state)) {
     await checkContinued({ ...restoring, runs }, state)
   }
   const known = await describeRun(runs, opened.chosen)

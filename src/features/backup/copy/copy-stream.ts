@@ -2,6 +2,7 @@
 import { equals } from 'uint8arrays/equals'
 import {
   BlockKind,
+  decodeGenesis,
   encodeCertificate,
   firstSegment as firstSegmentOf,
   hashToId,
@@ -47,6 +48,8 @@ export interface CopyContext {
    * run began. With `now`, it is the current number.
    */
   readonly archivedBelow: (stream: StreamId, when?: 'now') => Promise<number>
+  /** Returns the heights of a stream whose erasure is due in the catalog. @default none */
+  readonly dueIn?: (stream: StreamId) => readonly HeightRange[]
   readonly onRead: (bytes: number) => void
   /** the hints for the stream's entry, which the copy updates */
   readonly hints?: Hints
@@ -377,9 +380,12 @@ async function copyRange (
   cut: StreamCut,
   files: StreamFiles,
   { from, until, after }: CopiedRange,
-  { folder, pace, onRead, hints = {}, signal }: CopyContext
+  { folder, pace, onRead, dueIn, hints = {}, signal }: CopyContext
 ): Promise<void> {
   const { stream, receipt, seals, genesis: genesisBytes } = cut
+  const { companionOf } = decodeGenesis(genesisBytes)
+  // A node that lags still serves erased data. It would stay in the files, because runs only apply new erasures there.
+  const erased = { heights: dueIn?.(companionOf ?? stream.id) ?? [], isCompanion: companionOf != null }
   let writer: SegmentWriter | undefined
   let at = from
   let lastHash: Uint8Array = new Uint8Array(0)
@@ -416,6 +422,7 @@ async function copyRange (
           timeline,
           genesisBytes,
           earlierCodec: hints.codec,
+          erased,
           signal
         })
       }

@@ -10,6 +10,7 @@ import {
 } from '../../../base/errors.js'
 import { access } from '../../../cluster/state/access.js'
 import { partOf } from '../../../cluster/state/catalog-state.js'
+import { erasures } from '../../../cluster/state/erasures.js'
 import { members } from '../../../cluster/state/members.js'
 import { recoveryKeys } from '../../../cluster/state/recovery-keys.js'
 import { callMaster } from '../../transactions/client/transactions.js'
@@ -95,6 +96,7 @@ export class RunCopier {
         }
         return archivedBelowIn(current, id)
       },
+      dueIn: id => partOf(state, erasures).due.get(id) ?? [],
       onRead: (read: number) => {
         this.bytes += read
         this.#reportProgress()

@@ -1,10 +1,10 @@
 /** Adds frames to what a backup has of a segment. */
 import { writeSegmentObject } from '../../archive/store/write-segment-object.js'
 import { systemClock } from '../../../base/clock.js'
-import { BlockKind, Codec, concat } from '../../../chain/index.js'
+import { BlockKind, Codec, concat, withoutData } from '../../../chain/index.js'
 import { bytesOfParts, toParts } from '../../../storage/segments/packed-format.js'
 import { readParts, writePart } from '../folder/open-parts.js'
-import type { Certificate, DescribedSegment, Frame, Height } from '../../../chain/index.js'
+import type { Certificate, DescribedSegment, Frame, Height, HeightRange } from '../../../chain/index.js'
 import type { BackupFolder } from '../folder/backup-folder.js'
 import type { OpenPart, SegmentPlace, StreamFiles } from '../folder/stream-files.js'
 
@@ -25,6 +25,11 @@ export interface SegmentWriterOptions {
   readonly signal: AbortSignal
   /** the codec of the frames in the segment's existing parts, which don't record it @default unknown */
   readonly earlierCodec?: Codec | undefined
+  /**
+   * the heights whose data is left out of the new frames. For a companion, which has the survivors of another stream's
+   * compaction, they are heights in that compacted stream @default none
+   */
+  readonly erased?: { readonly heights: readonly HeightRange[], readonly isCompanion: boolean }
   /** the maximum bytes of frames in memory. Further frames are written to temporary files @default 64 MiB */
   readonly bufferBytes?: number
 }
@@ -77,6 +82,7 @@ export class SegmentWriter {
   }
 
   async write (frames: readonly Frame[]): Promise<void> {
+    const { heights = [], isCompanion } = this.#options.erased ?? {}
     for (const { bytes, end, kind, codec } of frames) {
       if (kind === BlockKind.data) {
         this.#codecs.add(codec)
@@ -86,7 +92,7 @@ export class SegmentWriter {
         this.#pieces = []
         this.#bufferedBytes = 0
       }
-      this.#frames.push(new Uint8Array(bytes))
+      this.#frames.push(new Uint8Array(heights.length === 0 ? bytes : withoutData(bytes, heights, isCompanion)))
       this.#bufferedBytes += bytes.length
       this.#framesBytes += bytes.length
       this.#isSealed = kind === BlockKind.seal

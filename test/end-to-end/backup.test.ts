@@ -208,7 +208,8 @@ describe('a backup of a cluster', () => {
   it('moves only the start of a stream that is trimmed beyond its cut before it is copied', async () => {
     const stream = await client.createStream('brisk', { segmentBytes: SEGMENT_BYTES })
     await stream.append('an old snapshot')
-    const cut = await endCut(await beginCut(stream.parts.first, undefined, SIGNAL), undefined, SIGNAL)
+    const { first } = stream.parts
+    const cut = await endCut(beginCut(first, await first.provenDescriptor(SIGNAL)), undefined, SIGNAL)
     const from = await stream.trim({ before: 'end' })
     await stream.append('a new snapshot')
     const path = await mkdtemp(join(tmpdir(), 'catenary-backup-'))
@@ -260,7 +261,7 @@ describe('a backup of a cluster', () => {
         info: async () => ({ ...info, ...told }),
         heightOf: async () => 1
       })
-      return await endCut(await beginCut(stream, undefined, SIGNAL), undefined, SIGNAL).finally(() => {
+      return await endCut(beginCut(stream, await stream.provenDescriptor(SIGNAL)), undefined, SIGNAL).finally(() => {
         Reflect.deleteProperty(stream, 'info')
         Reflect.deleteProperty(stream, 'heightOf')
       })

@@ -1,6 +1,7 @@
 /** What a backup contains if a node answers its requests, but lags behind the other nodes. */
 import { expect } from 'chai'
 import { backup, restore, verifyBackup } from '../../src/features/backup/index.js'
+import { collect } from '../client/support.js'
 import { mountStore } from '../cluster/memory-directory.js'
 import { VirtualCluster } from '../cluster/virtual-cluster.js'
 import type { Client, Stream } from '../../src/api/surface.js'
@@ -38,6 +39,32 @@ describe('a backup with a node that lags', () => {
     cluster.world.network.healAll()
     unmount()
     await cluster.stop()
+  })
+
+  it('has the trim and the settings that this node does not know yet', async () => {
+    const orders = await client.createStream('orders', { erasable: false })
+    await orders.append('trimmed')
+    await orders.alter({ segmentBytes: 32 * 1024 * 1024 })
+    const { height } = await orders.append('kept')
+    const { peerId: master } = await cluster.masterOf(client, orders)
+    const follower = cluster.file.nodes.find(({ peerId }) => peerId !== master)!.peerId
+    await backup(client, BACKUP)
+    const own = await cluster.operator()
+    const { metadata } = own.context
+    isolate(follower)
+    await orders.trim({ before: height })
+    await orders.alter({ erasable: true })
+    const outdated = await metadata.ask(metadata.peer(follower), { key: { stream: orders.id }, limit: 1 })
+    const honest = metadata.newest.bind(metadata)
+    // The follower's answer arrives first.
+    metadata.newest = async (stream, signal) => stream === orders.id ? outdated : await honest(stream, signal)
+    await backup(own, BACKUP)
+    cluster.world.network.healAll()
+    await restore(client, BACKUP, { prefix: 'copy/' })
+
+    const copy = await client.openStream('copy/orders')
+    expect((await collect(copy.stream({ fresh: true }))).map(block => block.text())).to.deep.equal(['kept'])
+    expect(copy.settings.erasable).to.equal(true)
   })
 
   it('stores no data whose erasure this node does not know yet', async () => {

@@ -8,7 +8,7 @@ import { inParallel } from '../../../base/in-parallel.js'
 import { toHex } from '../../../chain/index.js'
 import { hasGeneration } from '../sources/backed-up-survivors.js'
 import { holdCompaction } from '../../tables/client/compaction.js'
-import type { Compacted, Descriptor, StreamId } from '../../../chain/index.js'
+import type { Compacted, StreamId } from '../../../chain/index.js'
 import type { Partition } from '../../../client/partition.js'
 import type { StreamEnd } from './stream-cut.js'
 import type { BackedUpStream } from '../folder/manifest.js'
@@ -17,14 +17,9 @@ import type { BackedUpStream } from '../folder/manifest.js'
 const RENEW_MS = 60_000
 const HOLDS_AT_ONCE = 16
 
-/** The end of a stream in a run, with a descriptor that was proven before that end was determined. */
-export interface DescribedEnd extends StreamEnd {
-  readonly descriptor: Descriptor
-}
-
 export interface CopySteps {
-  cut(stream: StreamId): Promise<DescribedEnd>
-  copy(end: DescribedEnd): Promise<BackedUpStream>
+  cut(stream: StreamId): Promise<StreamEnd>
+  copy(end: StreamEnd): Promise<BackedUpStream>
 }
 
 /**
@@ -72,7 +67,7 @@ export class CompactionHolds {
  * records.
  */
 export async function copyWithCompanion (
-  end: DescribedEnd,
+  end: StreamEnd,
   steps: CopySteps,
   signal: AbortSignal
 ): Promise<BackedUpStream[] | undefined> {

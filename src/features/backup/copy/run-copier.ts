@@ -26,7 +26,8 @@ import type { CoreClient } from '../../../client/core-client.js'
 import type { BackedUpStream } from '../folder/manifest.js'
 import type { CopiedStream, CopyContext } from './copy-stream.js'
 import type { BackupFolder } from '../folder/backup-folder.js'
-import type { CompactionHolds, DescribedEnd } from './copy-compacted.js'
+import type { CompactionHolds } from './copy-compacted.js'
+import type { StreamEnd } from './stream-cut.js'
 import type { Partition } from '../../../client/partition.js'
 import type { CatalogState } from '../../../cluster/state/catalog-state.js'
 import type { CopiedRun, RunSteps } from './cut-order.js'
@@ -55,7 +56,7 @@ export interface RunCopierOptions {
   readonly signal: AbortSignal
 }
 
-type Steps = RunSteps<DescribedEnd, BackedUpStream, BackedUpStream>
+type Steps = RunSteps<StreamEnd, BackedUpStream, BackedUpStream>
 
 /**
  * Determines the ends of a running cluster's streams, and copies the streams, for one run of a backup. It performs the
@@ -127,7 +128,7 @@ export class RunCopier {
       prepare: async ({ name, stream }) =>
         (await this.unlessMissing(name, stream, async () => await this.#prepare(stream)))
           .map(end => async () => await this.unlessMissing(name, stream, end)),
-      copy: async (end: DescribedEnd) => await this.copyWithCompanion(end),
+      copy: async (end: StreamEnd) => await this.copyWithCompanion(end),
       catalog: async () => await this.copy(await this.#cut(folder.cluster))
     })
   }
@@ -163,27 +164,27 @@ export class RunCopier {
    * Does as much as possible in advance, while commits aren't paused. Returns the function that determines where the
    * stream ends in this run.
    */
-  async #prepare (id: StreamId): Promise<() => Promise<DescribedEnd>> {
+  async #prepare (id: StreamId): Promise<() => Promise<StreamEnd>> {
     const { client, known, holds, signal } = this.#options
     const stream = await client.openPartition(id, { signal })
     const descriptor = await stream.provenDescriptor(signal)
     if (descriptor.settings.compact != null) {
       await holds.add(stream)
     }
-    const begun = await beginCut(stream, known.get(id), signal)
-    return async () => ({ ...await endCut(begun, known.get(id), signal), descriptor })
+    const begun = beginCut(stream, descriptor)
+    return async () => await endCut(begun, known.get(id), signal)
   }
 
-  async #cut (id: StreamId): Promise<DescribedEnd> {
+  async #cut (id: StreamId): Promise<StreamEnd> {
     const end = await this.#prepare(id)
     return await end()
   }
 
-  protected async copyWithCompanion (end: DescribedEnd): ReturnType<Steps['copy']> {
+  protected async copyWithCompanion (end: StreamEnd): ReturnType<Steps['copy']> {
     const { stream: { name, id }, from } = end
     const steps = {
       cut: async (id: StreamId) => await this.#cut(id),
-      copy: async (end: DescribedEnd) => await this.copy(end)
+      copy: async (end: StreamEnd) => await this.copy(end)
     }
     const [streams = []] = await this.unlessMissing(name, id, async () => {
       const streams = await copyWithCompanion(end, steps, this.#options.signal)
@@ -201,7 +202,7 @@ export class RunCopier {
   }
 
   /** Copies one stream up to the end that was determined for it, and returns its entry in the manifest. */
-  protected async copy (end: DescribedEnd): Promise<BackedUpStream> {
+  protected async copy (end: StreamEnd): Promise<BackedUpStream> {
     const { known } = this.#options
     const { stream: { name: ownName }, descriptor: { recoveryKeys = [] } } = end
     const stream = await copyStream(end, known.get(end.stream.id), this.#context)

@@ -1,6 +1,6 @@
 /** Determines a stream's cut: the heights at which the stream begins and ends in one run of a backup. */
 
-import { bytesEqual, decodeCertificate, decodeGenesis, fromBase64, hashToId } from '../../../chain/index.js'
+import { bytesEqual, decodeCertificate, fromBase64, hashToId } from '../../../chain/index.js'
 import { StreamUnavailableError, TrimmedError } from '../../../base/errors.js'
 import { hashAt } from '../../../client/read/hash-at.js'
 import { WITHOUT_GAP_BLOCKS } from '../../../client/partition.js'
@@ -28,11 +28,8 @@ export interface StreamStart {
 export interface BegunCut extends StreamStart {
   readonly stream: Partition
   readonly genesis: Uint8Array
-  /**
-   * the newest segment as a single node reports it. It isn't verified, and only serves as a hint for the request for
-   * the stream's end
-   */
-  readonly reported: { readonly number: number, readonly baseHeight: Height }
+  /** the proven descriptor of the segment that was the newest one before the end was determined */
+  readonly descriptor: Descriptor
   /** true if this process has already compared the stream's files and seals with the cluster, in an earlier run */
   readonly isFollowed?: boolean
   /** true if one of the shards doesn't answer. The blocks are then read from the master, instead of a random shard */
@@ -57,33 +54,19 @@ export interface StreamCut extends StreamEnd {
 }
 
 /**
- * Determines where a stream begins in this run, and its settings. Any change of these since the previous run is
- * verified against the stream's seals, so a single node can't invent a trim or other settings. The start is determined
- * before the end, so that the run contains the seal that has trimmed the stream.
+ * Determines where a stream begins in this run, and its settings. They come from a proven descriptor, because a single
+ * node may lag, or invent a trim or other settings. The start is determined before the end, so that the run contains
+ * the seal that has trimmed the stream.
  *
- * @param before - the stream in the previous run
+ * @param descriptor - the descriptor of the stream's newest segment, as certified seals prove it
  */
-export async function beginCut (
-  stream: Partition,
-  before: BackedUpStream | undefined,
-  signal: AbortSignal
-): Promise<BegunCut> {
+export function beginCut (stream: Partition, descriptor: Descriptor): BegunCut {
   const { genesis } = stream
   if (genesis == null) {
     throw new StreamUnavailableError(stream.name)
   }
-  const { segments, settings } = await stream.info({ signal })
-  const first = segments[0]
-  const { number, baseHeight } = segments.at(-1)!
-  const reported = { firstSegment: first!.number, from: first!.baseHeight, settings: segmentSettingsOf(settings) }
-  const known = before == null
-    ? startIn(decodeGenesis(genesis).descriptor)
-    : { firstSegment: before.firstSegment, from: before.from, settings: segmentSettingsOf(before.settings) }
-  // The first segment and the settings that the node has reported are only verified if they have changed since the
-  // previous run, because verifying them means reading all seals.
-  const start = JSON.stringify(reported) === JSON.stringify(known) ? known : await provenStart(stream, signal)
 
-  return { ...start, stream, genesis, reported: { number, baseHeight } }
+  return { ...startIn(descriptor), stream, genesis, descriptor }
 }
 
 /**
@@ -98,7 +81,7 @@ export async function endCut (
   previous: BackedUpStream | undefined,
   signal: AbortSignal
 ): Promise<StreamEnd> {
-  const { stream, from, reported: { number, baseHeight } } = begun
+  const { stream, from, descriptor: { number, baseHeight } } = begun
   const { end, recoveries } = await endOfBlocks(begun, signal)
   const before = previous != null && isRecoveredSince(previous, { recoveries }) ? undefined : previous
   if (before != null && Math.max(end, from) < before.end) {
@@ -119,9 +102,10 @@ export async function endCut (
       : lastSeal?.certificate ?? await stream.receipt(end - 1, signal)
     return { ...begun, recoveries, end: receipt.end, receipt, lastSeal }
   } catch (err) {
-    if (err instanceof TrimmedError && (await provenStart(stream, signal)).from > from) {
+    const newest = err instanceof TrimmedError ? await stream.provenDescriptor(signal) : undefined
+    if (newest != null && startIn(newest).from > from) {
       // The stream was trimmed meanwhile, so its start and its end are determined again.
-      return await endCut(await beginCut(stream, before, signal), before, signal)
+      return await endCut(beginCut(stream, newest), before, signal)
     }
     throw err
   }

@@ -8,11 +8,11 @@ import { applyNew, namedStreams } from '../sources/catalog-replay.js'
 import { inCutOrder } from '../copy/cut-order.js'
 import { holesOf, lastBlockOf } from '../folder/manifest.js'
 import { AFTER_REHEARSAL_MS, RunCopier } from '../copy/run-copier.js'
-import { endCut, startIn } from '../copy/stream-cut.js'
+import { beginCut, endCut } from '../copy/stream-cut.js'
 import { LIGHT_PATIENCE_MS, ShardReports } from './shard-reports.js'
 import type { DescribedSegment, Height, StreamId } from '../../../chain/index.js'
 import type { Partition } from '../../../client/partition.js'
-import type { DescribedEnd } from '../copy/copy-compacted.js'
+import type { StreamEnd } from '../copy/stream-cut.js'
 import type { CopiedRun } from '../copy/cut-order.js'
 import type { Listed } from '../copy/judge-round.js'
 import type { BackedUpStream } from '../folder/manifest.js'
@@ -47,7 +47,7 @@ export interface LightCopierOptions extends RunCopierOptions {
   readonly missed: ReadonlySet<string>
 }
 
-type NewEnd = DescribedEnd & Pick<FollowedStream, 'segment' | 'namedAt'>
+type NewEnd = StreamEnd & Pick<FollowedStream, 'segment' | 'namedAt'>
 type LightCut = NewEnd | FollowedStream
 
 /** Performs a run that only cuts and copies the streams whose shards report a change. */
@@ -185,10 +185,6 @@ export class LightCopier extends RunCopier {
     const { client, followed, known, holds, isFirst } = this.#options
     const namedAt = this.#namedAt(id)
     const stream = followed.get(id)?.partition ?? await client.openPartition(id, { signal })
-    const { genesis } = stream
-    if (genesis == null) {
-      throw new StreamUnavailableError(stream.name)
-    }
     const segment = await stream.provenSegment(signal)
     const { descriptor } = segment
     const hasSilentShard = descriptor.shards.some(({ peerId }) => this.firstReports?.hasAnswerOf(peerId) === false)
@@ -202,16 +198,9 @@ export class LightCopier extends RunCopier {
     if (this.firstReports?.isServed(segment) !== true) {
       await stream.heightOf('end', { signal }) // A stuck stream must fail now, and not while commits are paused.
     }
-    const begun = {
-      ...startIn(descriptor),
-      stream,
-      genesis,
-      reported: descriptor,
-      isFollowed: followed.has(id),
-      hasSilentShard
-    }
+    const begun = { ...beginCut(stream, descriptor), isFollowed: followed.has(id), hasSilentShard }
 
-    return async signal => ({ ...await endCut(begun, known.get(id), signal), descriptor, segment, namedAt })
+    return async signal => ({ ...await endCut(begun, known.get(id), signal), segment, namedAt })
   }
 
   /** The client would only give a stalled master up after a timeout, which is longer than a light run waits. */

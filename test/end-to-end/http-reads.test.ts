@@ -4,6 +4,7 @@ import { expect } from 'chai'
 import { verifyProofFile } from '../../src/chain/index.js'
 import { StreamBlock } from '../../src/client/read/block.js'
 import { backup, restore } from '../../src/features/backup/index.js'
+import { PageReader } from '../../src/features/http-api/read/page-reader.js'
 import { HEARTBEAT_MS, LONG_POLL_MS } from '../../src/features/http-api/read/read-response.js'
 import { WAIT_MS } from '../../src/features/http-api/runtime.js'
 import { HTTP_STRANGERS_MAX, IDLE_MS, PIPELINED_MAX } from '../../src/features/http-api/server/connections.js'
@@ -59,6 +60,23 @@ describe('reads over HTTP', () => {
     await Promise.all(
       Array.from({ length: count }, async (_, at) => await stream.append({ value: `${at}`.padEnd(100_000) }))
     )
+  }
+
+  for (const query of ['', '?limit=5', '?key=ada', '?key=ada&last=1']) {
+    it(`find a key that is replaced and compacted after they have begun, with the query "${query}"`, async () => {
+      const [stream, path] = await create({ compact: true })
+      await stream.append({ key: 'ada', value: '1' })
+      // This delays the read after it has found its end, as a wait for memory does.
+      const original = Object.getOwnPropertyDescriptors(PageReader.prototype)
+      PageReader.prototype.upTo = async function* (this: PageReader, start, end) {
+        Object.defineProperties(PageReader.prototype, original)
+        await stream.append({ key: 'ada', value: '2' })
+        await stream.compact()
+        yield* this.upTo(start, end)
+      }
+
+      expect(await textOf(path + query)).to.equal('[2]')
+    })
   }
 
   it('show a tombstone as null, and a value that is not JSON as its whole record', async () => {

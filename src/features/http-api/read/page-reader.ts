@@ -35,6 +35,8 @@ export interface PageReaderOptions {
   readonly catalog: HttpRuntime['catalog']
   readonly clock: Clock
   readonly signal: AbortSignal
+  /** is called when a read has reached its end, before the last delivery. It may throw */
+  readonly checkEnd?: (() => Promise<void>) | undefined
 }
 
 export class PageReader {
@@ -57,6 +59,7 @@ export class PageReader {
     const end = start === 'start' ? height : Math.max(start, height)
     // A search always runs, because the nodes have to check its selector.
     if (selector == null && end === (start === 'start' ? 0 : start)) {
+      await this.#options.checkEnd?.()
       yield { pages: [], end, isUpToDate: true, isClosed }
       return
     }
@@ -156,6 +159,7 @@ export class PageReader {
         bytes += weightOf(block)
       }
     }
+    await this.#options.checkEnd?.()
     yield { ...deliveryOf({ blocks, end }, true), isClosed }
   }
 

@@ -1,5 +1,5 @@
 /** Answers GET and HEAD for a stream. */
-import { InvalidArgumentError, TrimmedError } from '../../../base/errors.js'
+import { BusyError, InvalidArgumentError, TrimmedError } from '../../../base/errors.js'
 import { TOKEN_LENGTH } from '../../../chain/index.js'
 import { partitionOfKey } from '../../../chain/records/partitioner.js'
 import { checkPlacedKeys } from '../../../protocols/find/service.js'
@@ -35,6 +35,9 @@ export interface ReadParts {
   readonly memory: RequestMemory
 }
 
+/** A compaction has passed the end of a read, and may have removed records whose successors are beyond that end. */
+class OvertakenError extends BusyError {}
+
 export class HttpReads {
   readonly #runtime: HttpRuntime
   readonly #parts: ReadParts
@@ -60,7 +63,17 @@ export class HttpReads {
     const query = readQueryOf(call)
     const target = await streams.find(call.caller, call.name, 'read')
     const id = this.#partitionOf(target, query)
-    await openReads.run(call, target, id, async read => await this.#send(read, await streams.openPartition(id), query))
+    await openReads.run(call, target, id, async read => {
+      const partition = await streams.openPartition(id)
+      try {
+        await this.#send(read, partition, query)
+      } catch (err) {
+        if (!(err instanceof OvertakenError)) {
+          throw err
+        }
+        await this.#send(read, partition, query)
+      }
+    })
   }
 
   #partitionOf (target: Target, { selection }: ReadQuery): StreamId {
@@ -86,7 +99,11 @@ export class HttpReads {
     const horizon = offset?.horizon ?? (continuesFrom(query) ? 0 : end.horizon)
     const selector = query.selection?.selector
     const { client } = call.caller
-    const reader = new PageReader({ partition, selector, horizon, client, memory, followers, catalog, clock, signal })
+    // A reader that follows the stream, or continues at offsets, gets the later records anyway.
+    const isSingle = query.live == null && query.offset === START
+    const checkEnd = isSingle ? async () => await this.#checkNotOvertaken(read, partition, end) : undefined
+    const shared = { memory, followers, catalog, clock }
+    const reader = new PageReader({ ...shared, partition, selector, horizon, client, signal, checkEnd })
     const start = offset?.height ?? await startOf(query, partition, reader, end, signal)
     const format = new BodyFormat(partition.settings, call.hasEnvelopes)
     const response = new ReadResponse({ read, format, horizon, cursor: query.cursor, clock })
@@ -108,6 +125,17 @@ export class HttpReads {
       await response.sendAll(reader.upTo(start, end), { end: until, isUpToDate: true, isClosed: end.isClosed })
     } else {
       await sendLimited({ read, reader, response }, start, end, query.limit)
+    }
+  }
+
+  /** @throws {OvertakenError} unless the response has begun, because its headers then have the end already */
+  async #checkNotOvertaken ({ call, signal }: OpenRead, partition: Partition, end: KnownEnd): Promise<void> {
+    if (call.reply.status != null || this.#parts.streams.settingsOf(partition.id).compact == null) {
+      return
+    }
+    const compaction = await partition.compaction({ signal })
+    if ((compaction?.horizon ?? 0) > end.height) {
+      throw new OvertakenError('The stream was compacted during this read. Repeat the request')
     }
   }
 

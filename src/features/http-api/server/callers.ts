@@ -40,7 +40,7 @@ interface Login extends Omit<Identity, 'lifetimeMs'> {
 
 export interface HttpCaller extends Login, Sender, Caller, RatedClient {
   readonly principal: string
-  /** names the client for fair shares of CPU time, memory and connections: its peer id if it is known, or its address */
+  /** names the client for fair shares of CPU time, memory and connections: a known peer id, or else its address */
   readonly client: string
 }
 

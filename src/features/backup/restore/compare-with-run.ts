@@ -13,7 +13,7 @@ import type { EarlierRecovery, ListedRecovery } from '../../../chain/pb/catalog.
 import type { RecoveryPlan } from '../../../client/admin/recover.js'
 import type { CatalogState } from '../../../cluster/state/catalog-state.js'
 import type { Manifest } from '../folder/manifest.js'
-import type { Step } from './plan.js'
+import type { Step } from './step.js'
 
 /** How a stream differs from its run. */
 export interface Difference {

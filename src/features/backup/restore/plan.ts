@@ -30,7 +30,7 @@ import { awaitsRestore, findAdditions } from './added-partitions.js'
 import { archivedPartOf, erasedSince } from './attach-archive.js'
 import { compareWithRun, predatesRestore } from './compare-with-run.js'
 import { stagesOf } from './stages.js'
-import type { Descriptor, HeightRange, Settings, Signer, StreamId } from '../../../chain/index.js'
+import type { Descriptor, HeightRange, Settings, StreamId } from '../../../chain/index.js'
 import type { RecoveryPlan, SigningOptions, Survey } from '../../../client/admin/recover.js'
 import type { RecoverySource } from '../../../client/admin/stream-source.js'
 import type { CatalogState } from '../../../cluster/state/catalog-state.js'
@@ -39,6 +39,7 @@ import type { Manifest } from '../folder/manifest.js'
 import type { Additions, Unnamed } from './added-partitions.js'
 import type { Difference } from './compare-with-run.js'
 import type { Found, Runs } from './runs.js'
+import type { ArchiveStep, Step } from './step.js'
 import type { PlannedStream, RestoredStream, Restoring, SkippedStream, StreamPart } from './types.js'
 import type { NamedStream } from '../../../cluster/state/streams.js'
 
@@ -50,30 +51,6 @@ export const STREAMS_AT_ONCE = 8
 const RANGES_NAMED = 20
 /** the level from which a recovery can replace the catalog's list of a stream's recoveries */
 const OTHER_HISTORY_LEVEL = 3
-
-export interface Step {
-  readonly planned: PlannedStream
-  readonly plan: RecoveryPlan
-  readonly found: Found | undefined
-  /**
-   * the sources that serve the stream's segments: one for the backup and one for the archive, if they have the stream
-   */
-  readonly backups: readonly RecoverySource[]
-  /** the stream's segments in the archive; undefined unless the restore uses an archive for this stream */
-  readonly archive: ArchiveStep | undefined
-  /** the settings with which the stream continues */
-  readonly settings: Settings
-  /** the key that signs the recovery; undefined for the client's key */
-  readonly signer: Signer | undefined
-  /** the recoveries in the restored chain; undefined if the catalog lists the same ones */
-  readonly earlier: SigningOptions['earlier']
-}
-
-export interface ArchiveStep {
-  readonly source: ArchiveSource
-  /** returns true if the backup has the segment with this number */
-  readonly backupHas: (number: number) => boolean
-}
 
 interface Candidate {
   readonly name: string

@@ -10,7 +10,8 @@ import { skippedBy, STREAMS_AT_ONCE } from './plan.js'
 import type { HeightRange, SegmentId } from '../../../chain/index.js'
 import type { StreamSource } from '../../../client/admin/stream-source.js'
 import type { ArchiveSource } from '../sources/archive-source.js'
-import type { StagePlan, Step } from './plan.js'
+import type { StagePlan } from './plan.js'
+import type { Step } from './step.js'
 import type { RestoredStream, RestoreReport, Restoring, SkippedStream } from './types.js'
 
 type WritableStep = Step & { readonly lost: readonly HeightRange[], readonly recovery: RestoredStream['recovery'] }

@@ -203,6 +203,35 @@ describe('a standby', () => {
       expect((await verifyBackup(BACKUP)).errors).to.deep.equal([])
     })
 
+    for (const isDamaged of [false, true]) {
+      it(`verifies ${isDamaged ? 'a damaged' : 'an intact'} backup while a full run deletes trimmed files`, async () => {
+        const idle = await client.createStream('idle')
+        await idle.append('one')
+        await follow({ fullEveryMs: 30_000 })
+        await orders.trim({ before: 'end' })
+        await orders.append({ value: 'short-lived' })
+        await caughtUp()
+        const [part] = keysWith('short-lived')
+        let isOvertaken = false
+        store.before = async (operation, key) => {
+          if (operation === 'get' && key === part && !isOvertaken) {
+            isOvertaken = true
+            await orders.trim({ before: 'end' })
+            await standby.next(({ written }) => written?.isFull)
+            await cluster.sleep(200)
+          }
+        }
+        if (isDamaged) {
+          const { data } = store.objects.get(partsOf(idle)[0]!)!
+          data[Buffer.from(data).indexOf('one')]! ^= 1
+        }
+        const { errors } = await verifyBackup(BACKUP)
+
+        expect(keysWith('short-lived')).to.deep.equal([])
+        expect(errors.map(({ message }) => message.includes(idle.id))).to.deep.equal(isDamaged ? [true] : [])
+      })
+    }
+
     it('uses up none of its kept runs when it restarts', async () => {
       const options = { fullEveryMs: 60_000, keep: 2 }
       for (let start = 0; start < 4; start++) {

@@ -9,7 +9,7 @@ import { countsOf, holesOf, timelineOf } from './folder/manifest.js'
 import { generationIn, survivorsOf } from './sources/backed-up-survivors.js'
 import { Runs } from './restore/runs.js'
 import type { OptionTable } from '../../base/options.js'
-import type { BackedUpStream, BackupHole } from './folder/manifest.js'
+import type { BackedUpStream, BackupHole, Manifest } from './folder/manifest.js'
 
 export interface VerifyBackupOptions {
   /** number of the run @default the newest one */
@@ -61,7 +61,8 @@ export interface VerifiedBackup {
 
 /**
  * Verifies a backup without a cluster: the checksum of the manifest, every block's hash, and the signatures of each
- * segment's shards for its seal and for the stream's end.
+ * segment's shards for its seal and for the stream's end. If a standby deletes the newest run and some of its files
+ * meanwhile, the affected streams are verified in the run that has replaced it.
  *
  * @throws {InvalidBackupError} if the directory contains no backup, or the manifest is damaged
  * @throws {ArchiveUnavailableError} if the directory or the bucket can't be read
@@ -77,12 +78,10 @@ export async function verifyBackup (directory: string, options: VerifyBackupOpti
   let bytes = 0
 
   for (const stream of [catalog, ...streams]) {
-    await verify(stream).catch((err: unknown) => {
-      if (!(err instanceof InvalidBackupError)) {
-        throw err
-      }
-      errors.push(err)
-    })
+    const error = await errorOf(manifest, stream)
+    if (error != null && (chosen != null || !await isReplaced(stream))) {
+      errors.push(error)
+    }
   }
 
   for (const name of missing) {
@@ -101,7 +100,36 @@ export async function verifyBackup (directory: string, options: VerifyBackupOpti
 
   return { run, moment, cluster, ...countsOf(manifest), bytes, missing, holes, torn, errors }
 
-  async function verify (stream: BackedUpStream): Promise<void> {
+  /**
+   * Returns true if the run was deleted meanwhile, and the newest run has the stream intact or no longer needs it. A
+   * standby deletes its light runs within seconds, and later the files that only those runs have needed.
+   */
+  async function isReplaced ({ id, name }: BackedUpStream): Promise<boolean> {
+    if (await folder.manifestIfKept(run) != null) {
+      return false
+    }
+    const newest = await folder.manifest()
+    const stream = [newest.catalog, ...newest.streams].find(other => other.id === id)
+    if (stream == null) {
+      return newest.missing?.includes(name) !== true
+    }
+
+    return holesOf([stream]).length === 0 && await errorOf(newest, stream) == null
+  }
+
+  async function errorOf (manifest: Manifest, stream: BackedUpStream): Promise<InvalidBackupError | undefined> {
+    try {
+      await verify(manifest, stream)
+      return undefined
+    } catch (err) {
+      if (!(err instanceof InvalidBackupError)) {
+        throw err
+      }
+      return err
+    }
+  }
+
+  async function verify (manifest: Manifest, stream: BackedUpStream): Promise<void> {
     const files = await folder.files(stream.id)
     for (const segment of (await segmentsOf(folder, stream)).filter(({ isLost }) => !isLost)) {
       const { number } = segment.descriptor

@@ -67,39 +67,49 @@ describe('a backup with a node that lags', () => {
     expect(copy.settings.erasable).to.equal(true)
   })
 
-  it('stores no data whose erasure this node does not know yet', async () => {
-    const streams: Stream[] = []
-    for (let number = 0; number < STREAMS; number++) {
-      streams.push(await client.createStream(`orders-${number}`, { erasable: true }))
-    }
-    await streams[0]!.append('first')
-
-    // The records are written and erased during a run, which therefore has their erasures, but not their blocks.
-    let erasing: Promise<void> | undefined
-    const writeAndErase = async (): Promise<void> => {
-      const appended = await Promise.all(streams.map(async stream => await stream.append('a secret')))
-      await cluster.sleep(2_000)
-      isolate(cluster.file.nodes[2]!.peerId)
-      await cluster.sleep(20_000)
-      for (const [index, stream] of streams.entries()) {
-        await stream.erase([appended[index]!.token], { delayMs: 0 })
+  for (const [what, compact] of [['data', false], ['survivor of a compaction', true]] as const) {
+    it(`stores no ${what} whose erasure this node does not know yet`, async () => {
+      const streams: Stream[] = []
+      for (let number = 0; number < STREAMS; number++) {
+        streams.push(await client.createStream(`orders-${number}`, { erasable: true, content: 'records' }))
       }
-      await cluster.sleep(5_000)
-    }
-    store.before = async (_operation, key) => {
-      if (key.endsWith('.frames') && key.includes(streams[0]!.id)) {
-        erasing ??= writeAndErase()
-        await erasing
-      }
-    }
-    await backup(await cluster.operator(), BACKUP)
-    expect(erasing).not.to.equal(undefined)
-    await backup(await cluster.operator(), BACKUP)
+      await streams[0]!.append({ key: 'first', value: 'first' })
 
-    expect(keysWith('a secret')).to.deep.equal([])
-    expect((await verifyBackup(BACKUP)).errors).to.deep.equal([])
-    cluster = await cluster.replace(store)
-    client = await cluster.operator()
-    expect(await restore(client, BACKUP)).to.deep.include({ skipped: [], damage: [] })
-  })
+      // The records are written and erased during a run, which therefore has their erasures, but not their blocks.
+      let erasing: Promise<void> | undefined
+      const writeAndErase = async (): Promise<void> => {
+        const record = { key: 'second', value: 'a secret' }
+        const appended = await Promise.all(streams.map(async stream => await stream.append(record)))
+        if (compact) {
+          // Compaction is only turned on now, because a run suspends the compactions that it knows of.
+          for (const stream of streams.slice(1)) {
+            await stream.alter({ compact })
+            await stream.compact()
+          }
+        }
+        await cluster.sleep(2_000)
+        isolate(cluster.file.nodes[2]!.peerId)
+        await cluster.sleep(20_000)
+        for (const [index, stream] of streams.entries()) {
+          await stream.erase([appended[index]!.token], { delayMs: 0 })
+        }
+        await cluster.sleep(5_000)
+      }
+      store.before = async (_operation, key) => {
+        if (key.endsWith('.frames') && key.includes(streams[0]!.id)) {
+          erasing ??= writeAndErase()
+          await erasing
+        }
+      }
+      await backup(await cluster.operator(), BACKUP)
+      expect(erasing).not.to.equal(undefined)
+      await backup(await cluster.operator(), BACKUP)
+
+      expect(keysWith('a secret')).to.deep.equal([])
+      expect((await verifyBackup(BACKUP)).errors).to.deep.equal([])
+      cluster = await cluster.replace(store)
+      client = await cluster.operator()
+      expect(await restore(client, BACKUP)).to.deep.include({ skipped: [], damage: [] })
+    })
+  }
 })

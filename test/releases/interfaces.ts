@@ -31,7 +31,7 @@ const COMMANDS = [
 ]
 
 /** fields that depend on the machine's load, or on background work */
-const TRANSIENT = /\.(overloadedMs|caveats|oldestWaitingMs)\b/
+const TRANSIENT = /\.(overloadedMs|caveats|oldestWaitingMs|busyPercent|idleCores)\b/
 
 function syntaxOf ({ path, syntax, subcommands }: SyntaxCommand): string[] {
   const flags = [...syntax.flags]

@@ -12,7 +12,7 @@ const ID = `b${'a'.repeat(52)}`
 /** what is put in for an expression or a placeholder, by its text */
 const SAMPLES: ReadonlyArray<readonly [RegExp, string]> = [
   [/token/i, `${ID}.${ID}`],
-  [/height|from|count|erasure$/i, '1'],
+  [/height|from|count|erasure$|^run$/i, '1'],
   [/peer|user|^id$/i, '12D3KooWDpJ7As7BWAwRMfu1VU2WCqNjvq387JEYKDBj4kx6nXTN'],
   [/right/i, 'read'],
   [/^flag$/, '--key-index'],

@@ -10,7 +10,13 @@ import { BusyError, InvalidArgumentError, NotAllowedError } from '../base/errors
 import { aclNeedOf, keyNeedOf, nativeRightsOf, operationsOf } from './acl-needs.js'
 import { operationInWords, RESOURCE_TYPES, scopeOf } from './acls.js'
 import { askedNameOf, GrantJudge, objectOf } from './grant-judge.js'
-import { findEscapedDenial, indirectOperationOf, isEscapedByAllow, shareGroupIn } from './indirect-denials.js'
+import {
+  findEscapedDenial,
+  indirectOperationOf,
+  isEscapedByAllow,
+  shareGroupIn,
+  withoutPartition
+} from './indirect-denials.js'
 import { Rates } from './quotas.js'
 import { refusalOf } from './refusal.js'
 import { ALL, covers, isPattern, rulesFor, findGrant, isOperator, grantedNameOf } from './rules.js'
@@ -454,7 +460,7 @@ export class Access {
     const { peer } = client
     const { allowedBy = [], deniedBy = [] } = this.#needOf(peer, right, asked)
     const isDenied = (operation: AclOperation): boolean => this.#denialOf(client, operation, asked) != null
-    if (deniedBy.some(isDenied)) {
+    if (deniedBy.some(isDenied) || this.#findDenialOfWhole(client, right, asked) != null) {
       return false
     }
     const undenied = allowedBy.filter(operation => !isDenied(operation))
@@ -491,7 +497,22 @@ export class Access {
   #findDenial (client: ConnectedPeer, right: Right, asked: Asked): StoredAcl | undefined {
     const operations = operationsOf(this.#needOf(client.peer, right, asked))
 
-    return operations.map(operation => this.#denialOf(client, operation, asked)).find(Boolean)
+    return operations.map(operation => this.#denialOf(client, operation, asked)).find(Boolean) ??
+      this.#findDenialOfWhole(client, right, asked)
+  }
+
+  /**
+   * Returns a DENY on `orders` that stops the creation of a stream such as `orders/1`. Whether the name of a partition
+   * is taken would show whether the denied stream exists.
+   */
+  #findDenialOfWhole (client: ConnectedPeer, right: Right, { name }: Asked): StoredAcl | undefined {
+    const whole = right === 'create' && name != null ? withoutPartition(name) : undefined
+    if (whole == null) {
+      return undefined
+    }
+    const { deniedBy = [] } = this.#needOf(client.peer, right, { name: whole })
+
+    return deniedBy.map(operation => this.#denialOf(client, operation, { name: whole })).find(Boolean)
   }
 
   /** Returns a DENY that takes a right from the issuer of a client's credential. */

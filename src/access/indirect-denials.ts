@@ -1,5 +1,11 @@
 /** How a DENY reaches beyond its own resource: to internal streams, and to what its client gives to others. */
-import { groupStreamName, pipelineStreamName, sourceOfGroupStream, targetOfPipelineStream } from '../chain/index.js'
+import {
+  groupStreamName,
+  pipelineStreamName,
+  sourceOfGroupStream,
+  splitPartitionName,
+  targetOfPipelineStream
+} from '../chain/index.js'
 import { SHARE_PREFIX } from '../chain/share-prefix.js'
 import { isAbout, OPERATIONS, RESOURCE_TYPES } from './acls.js'
 import { ALL, covers } from './subject-index.js'
@@ -68,6 +74,17 @@ export function indirectOperationOf (
   const onGroup = (group == null ? ON_KAFKA_GROUPS : ON_A_SHARE_GROUP).get(operation)
 
   return onGroup == null ? undefined : { resourceType: RESOURCE_TYPES.group, operation: onGroup, name: group }
+}
+
+/**
+ * Returns `orders` for `orders/1`, and `orders/pipelines/copy` for `orders/1/pipelines/copy`, whether or not these
+ * streams exist; undefined for a name without a partition's number.
+ */
+export function withoutPartition (name: string): string | undefined {
+  const partition = targetOfPipelineStream(name) ?? name
+  const whole = splitPartitionName(partition)?.whole
+
+  return whole == null ? undefined : whole + name.slice(partition.length)
 }
 
 /** Returns a DENY that names a peer, for any host, and that a second key could escape with these permissions. */

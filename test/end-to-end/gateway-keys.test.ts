@@ -51,8 +51,9 @@ describe('keys at a gateway', () => {
     expect(cluster.now() - beganMs).to.be.below(5_000)
   })
 
-  it("can't find a stream that is denied to them with a PUT for one of its partitions", async () => {
-    const key = signerOf(cluster.newKey())
+  it("can't find a stream that is denied to them by creating a stream with the name of a partition", async () => {
+    const privateKey = cluster.newKey()
+    const key = signerOf(privateKey)
     await operator.createStream('orders', { content: 'records', partitions: 2 })
     await operator.access.grant({ subject: key.peerId, rights: ['create'], streams: 'o*' })
     await operator.access.grant({ subject: '@nodes', rights: ['admin'], streams: 'o*' })
@@ -67,6 +68,14 @@ describe('keys at a gateway', () => {
       statuses.push((await http.put(`stream/${name}`)).status)
     }
 
+    const client = await cluster.connect(undefined, { privateKey })
+    const errors = []
+    for (const name of ['orders/1', 'offers/1', 'orders/1/pipelines/copy', 'offers/1/pipelines/copy']) {
+      errors.push(await client.createStream(name).then(() => 'created', (err: Error) => err.name))
+    }
+
     expect(statuses).to.deep.equal([403, 403, 403, 403, 201])
+    expect(errors).to.deep.equal(Array(4).fill('NotAllowedError'))
+    expect((await client.createStream('other/2')).name).to.equal('other/2')
   })
 })

@@ -8,7 +8,7 @@ import {
 } from '../../../base/errors.js'
 import { demandLevel } from '../../../base/level.js'
 import { retry } from '../../../base/retry.js'
-import { HASH_BYTES, hashToId, idToHash, splitPartitionName } from '../../../chain/index.js'
+import { HASH_BYTES, hashToId, idToHash } from '../../../chain/index.js'
 import { JSON_TYPE, MEDIA_TYPE_LEVEL } from '../../../chain/records/media-type.js'
 import { GATEWAY_PRODUCERS_LEVEL } from '../../../chain/producer.js'
 import { GRACE_MS_DEFAULT } from '../../../client/options.js'
@@ -309,14 +309,8 @@ export class HttpWrites {
   }
 
   #demandCreate ({ caller, name }: Call): void {
-    const { access } = this.#runtime
-    if (!access.may(caller, 'create', { name })) {
+    if (!this.#runtime.access.may(caller, 'create', { name })) {
       throw this.#streams.refusal(caller, 'create', { name })
-    }
-    // Whether the name of a partition is taken would show whether its stream exists.
-    const whole = splitPartitionName(name)?.whole
-    if (whole != null && access.isDenied(caller, 'create', { name: whole })) {
-      throw this.#streams.refusal(caller, 'create', { name: whole })
     }
   }
 

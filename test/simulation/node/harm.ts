@@ -46,6 +46,11 @@ export class Harm {
     return await this.#mayHarm(machine)
   }
 
+  /** True if all segments of the named streams keep a majority while the machine is away. */
+  async mayStop (machine: SimMachine, streams: readonly string[]): Promise<boolean> {
+    return await this.#mayHarm(machine, ({ descriptor }) => streams.includes(descriptor.settings.name))
+  }
+
   /** True if every other node has seen a later process of the machine than the snapshot has. */
   async isForgetful (machine: SimMachine, { values }: Snapshot): Promise<boolean> {
     const shown = [...values].filter(([key]) => key.endsWith('/generations')).map(([, value]) =>

@@ -7,6 +7,7 @@ import { Client } from '../../../src/api/surface.js'
 import { CatenaryError, ErasureDueError, StreamNotFoundError } from '../../../src/base/errors.js'
 import { wireConnector } from '../../../src/client/wire-connector.js'
 import { isIn } from '../../../src/chain/heights.js'
+import { CATALOG_NAME } from '../../../src/chain/index.js'
 import { random, randomInteger } from '../../../src/replication/random.js'
 import { judgeOptions } from './blame.js'
 import { peerIdOf, signerOf, verify } from './keys.js'
@@ -15,6 +16,7 @@ import { SimProcess } from './sim-process.js'
 import { must } from './violation.js'
 import type { Stream } from '../../../src/api/surface.js'
 import type { ClusterFile } from '../../../src/node/start/cluster-file.js'
+import type { Harm } from './harm.js'
 import type { World } from './world.js'
 
 const PAUSE_MS = 30
@@ -26,6 +28,7 @@ const NAME = 'secrets'
 
 export class SimErasures {
   readonly #world: World
+  readonly #harm: Harm
   readonly #process: SimProcess
   readonly #client: Client
   /** what was acknowledged, by height */
@@ -36,8 +39,9 @@ export class SimErasures {
   #isStopping = false
   #work: Promise<void> = Promise.resolve()
 
-  constructor (world: World) {
+  constructor (world: World, harm: Harm) {
     this.#world = world
+    this.#harm = harm
     this.#process = new SimProcess('eraser', world.timeline, world.random, { offsetMicros: 0 })
     const peerId = peerIdOf(400)
     const host = new SimHost(world.network, peerId, this.#process)
@@ -122,6 +126,10 @@ export class SimErasures {
       return
     }
     const machine = machines[randomInteger(generator, 0, machines.length)]!
+    // The shards of a data directory that was lost just before the faults ended may not have been replaced yet.
+    while (!await this.#harm.mayStop(machine, [NAME, CATALOG_NAME])) {
+      await this.#process.delay(PAUSE_MS * 10)
+    }
     machine.die(true)
     await this.#insist(async () => await stream.erase([height], { delayMs: 0 }))
     this.#erased.add(height)

@@ -324,7 +324,7 @@ export class NodeSimulation implements World {
     const flows = profile.flows ? new SimFlows(this, names[0]!) : undefined
     flows?.start()
     this.#flows = flows
-    const erasures = profile.erasures ? new SimErasures(this) : undefined
+    const erasures = profile.erasures ? new SimErasures(this, this.#faults.harm) : undefined
     erasures?.start()
     this.#erasures = erasures
     await this.#until(this.timeline.nowMs + profile.faultMs, () => false)

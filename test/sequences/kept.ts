@@ -194,5 +194,16 @@ export const KEPT: Readonly<Record<string, Sequence>> = {
     nodes: 1,
     partitions: [1, 1],
     operations: [{ op: 'eraseWhere', key: 0 }, { op: 'erase', share: 1 }]
+  },
+  'erase the events again that a restore has brought back': {
+    seed: 70829,
+    nodes: 1,
+    partitions: [1],
+    operations: [
+      { op: 'eraseWhere', key: 2 },
+      { op: 'backup' },
+      { op: 'eraseWhere', key: 1 },
+      { op: 'restore', archive: false }
+    ]
   }
 }

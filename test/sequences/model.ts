@@ -118,6 +118,20 @@ export class StreamModel {
     return this.records.flatMap(({ gone, seen, customer }) => gone == null && customer === wanted ? seen ?? [] : [])
   }
 
+  /** Returns the keys whose previous value would return if these records were erased. The stream refuses that. */
+  keysRevivedBy (tokens: readonly string[]): string[] {
+    if (!this.shape.isIndexed || this.shape.isCompacted) {
+      return []
+    }
+    const isErased = ({ token }: Seen): boolean => tokens.includes(token)
+    const { live } = this
+
+    return [...new Set(live.filter(isErased).map(({ key }) => key))].filter(key => {
+      const ofKey = live.filter(seen => seen.key === key)
+      return isErased(ofKey.at(-1)!) && !ofKey.every(isErased)
+    })
+  }
+
   /** which of a group and a pipeline the stream has */
   get resultKinds (): Array<keyof StreamModel['results']> {
     return (['group', 'pipeline'] as const).filter(kind => this.results[kind] != null)

@@ -424,10 +424,8 @@ export class World {
       return
     }
     const { token } = chosen
-    const ofKey = live.filter(({ key }) => key === chosen.key)
-    const { isIndexed, isCompacted } = model.shape
     // A load may write the key again first, so this refusal is only possible, and not certain.
-    const mayBeRefused = isIndexed && !isCompacted && ofKey.length > 1 && ofKey.at(-1) === chosen
+    const mayBeRefused = model.keysRevivedBy([token]).length > 0
     await loaded(async () => {
       try {
         await stream.erase([token], { delayMs: 0 })
@@ -757,15 +755,26 @@ export class World {
       repeats.push({ model, stream, tokens: erased.filter(({ gone }) => gone == null).map(({ seen }) => seen!.token) })
     }
     checkCut(this.models, before)
-    for (const { model, stream, tokens } of repeats.filter(({ tokens }) => tokens.length > 0)) {
-      await stream.erase(tokens, { delayMs: 0 })
-      await this.#untilErased(stream, tokens.flatMap(token => model.erase(token)))
+    for (const { model, stream, tokens } of repeats) {
+      await this.#repeatErasures(model, stream, tokens)
     }
     for (const record of this.models.flatMap(({ records }) => records)) {
       // The archive has no id log, so it may return a record's position without its data or its id.
       if (withArchive && record.gone != null) {
         record.id = undefined
       }
+    }
+  }
+
+  /** Erases records again that a restore has brought back. If a key's previous value would return, it erases the key. */
+  async #repeatErasures (model: StreamModel, stream: Stream, tokens: readonly string[]): Promise<void> {
+    for (const key of model.keysRevivedBy(tokens)) {
+      await this.#eraseKey(model, stream, key)
+    }
+    const rest = tokens.filter(token => model.live.some(seen => seen.token === token))
+    if (rest.length > 0) {
+      await stream.erase(rest, { delayMs: 0 })
+      await this.#untilErased(stream, rest.flatMap(token => model.erase(token)))
     }
   }
 

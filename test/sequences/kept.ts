@@ -205,5 +205,20 @@ export const KEPT: Readonly<Record<string, Sequence>> = {
       { op: 'eraseWhere', key: 1 },
       { op: 'restore', archive: false }
     ]
+  },
+  'complete a lock that a restore has only found in the archive of one partition': {
+    seed: 972632,
+    nodes: 1,
+    cells: 2,
+    copies: 3,
+    level: 3,
+    partitions: [1, 2],
+    hasStandby: true,
+    operations: [
+      { op: 'archive', stream: 1 },
+      { op: 'backup', stream: 0, busy: true },
+      { op: 'lock', stream: 1, busy: true },
+      { op: 'restore', stream: 1, archive: true }
+    ]
   }
 }

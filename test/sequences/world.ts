@@ -743,7 +743,13 @@ export class World {
         expect(partitions.length, `partitions of ${model.name}`).to.be.within(model.shape.partitions, shape.partitions)
         model.shape.isGrown ||= partitions.length > model.shape.partitions
         model.shape.partitions = partitions.length
-        model.shape.isLocked ||= shape.isLocked && locked
+        const hasLock = shape.isLocked && partitions.some(partition => partition.locked)
+        if (hasLock && !locked) {
+          // the archive had only received the lock of some partitions
+          await stream.lock()
+          await backup(this.#site.operator, BACKUP)
+        }
+        model.shape.isLocked ||= hasLock
       }
       model.observe(await readAll(stream))
       for (const kind of model.resultKinds) {
@@ -766,7 +772,7 @@ export class World {
     }
   }
 
-  /** Erases records again that a restore has brought back. If a key's previous value would return, it erases the key. */
+  /** Erases records again that a restore has brought back, or their key if its previous value would return. */
   async #repeatErasures (model: StreamModel, stream: Stream, tokens: readonly string[]): Promise<void> {
     for (const key of model.keysRevivedBy(tokens)) {
       await this.#eraseKey(model, stream, key)

@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { startTestnet } from '../../../src/cli/testnet/testnet.js'
 import { connect } from '../../../src/api/connect.js'
+import { WRITERS_MS } from '../../../src/protocols/wire/admission.js'
 import { SELF } from '../harness/figure.js'
 import { Member } from '../harness/member.js'
 import { CpuMeter } from '../harness/processes.js'
@@ -126,6 +127,8 @@ async function besideNative (
       return records / taken
     }
     const readNative = async (): Promise<number> => {
+      // This read follows a write, and a node slows down long reads for as long as it counts as having writers.
+      await delay(WRITERS_MS)
       const result = await client!.run('read', read)
       return result.records / result.seconds
     }

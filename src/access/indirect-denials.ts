@@ -1,5 +1,6 @@
 /** How a DENY reaches beyond its own resource: to internal streams, and to what its client gives to others. */
 import {
+  governingName,
   groupStreamName,
   pipelineStreamName,
   sourceOfGroupStream,
@@ -77,11 +78,12 @@ export function indirectOperationOf (
 }
 
 /**
- * Returns `orders` for `orders/1`, and `orders/pipelines/copy` for `orders/1/pipelines/copy`, whether or not these
- * streams exist; undefined for a name without a partition's number.
+ * Returns `orders` for `orders/1`, and does the same for the names of its internal streams: `orders/groups/billing` for
+ * `orders/1/groups/billing`. These streams needn't exist. Returns undefined for a name without a partition's number.
  */
 export function withoutPartition (name: string): string | undefined {
-  const partition = targetOfPipelineStream(name) ?? name
+  const governing = governingName(name)
+  const partition = targetOfPipelineStream(governing) ?? governing
   const whole = splitPartitionName(partition)?.whole
 
   return whole == null ? undefined : whole + name.slice(partition.length)

@@ -69,13 +69,19 @@ describe('keys at a gateway', () => {
     }
 
     const client = await cluster.connect(undefined, { privateKey })
-    const errors = []
-    for (const name of ['orders/1', 'offers/1', 'orders/1/pipelines/copy', 'offers/1/pipelines/copy']) {
-      errors.push(await client.createStream(name).then(() => 'created', (err: Error) => err.name))
+    const refusalsFor = async (whole: string): Promise<string[]> => {
+      const refusals = []
+      for (const suffix of ['', '/pipelines/copy', '/groups/billing', '/compacted', '/pipelines/copy/groups/billing']) {
+        const refusal = await client.createStream(`${whole}/1${suffix}`).then(() => 'created', String)
+        refusals.push(refusal.replaceAll(whole, 'NAME'))
+      }
+      return refusals
     }
+    const existing = await refusalsFor('orders')
 
     expect(statuses).to.deep.equal([403, 403, 403, 403, 201])
-    expect(errors).to.deep.equal(Array(4).fill('NotAllowedError'))
+    expect(existing.map(refusal => refusal.split(':')[0])).to.deep.equal(Array(5).fill('NotAllowedError'))
+    expect(await refusalsFor('offers')).to.deep.equal(existing)
     expect((await client.createStream('other/2')).name).to.equal('other/2')
   })
 })

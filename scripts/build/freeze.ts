@@ -1,14 +1,13 @@
 /**
  * Writes the frozen files of a release, which `test/releases/` opens in every later build: the data directories of
  * three nodes with every shape of stream, a node with cells, a backup, an archive, proofs and a published log. It needs
- * Linux and GNU tar.
+ * Linux and GNU tar. Only a published release is frozen, so it replaces the files of versions that have no tag.
  *
  *   npm run freeze -- 0.4.0
  */
 import '../../src/base/polyfill.js'
 import '../../test/chai.js'
 import { execFileSync } from 'node:child_process'
-import { existsSync } from 'node:fs'
 import { cp, mkdir, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises'
 import { homedir, hostname, tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
@@ -33,6 +32,7 @@ import {
   ERASURES_FILE,
   OF_CLUSTER
 } from '../../test/releases/contents.js'
+import { adminAt, createJobs, FEATURES } from '../../test/releases/features.js'
 import { INTERFACES } from '../../test/releases/interfaces.js'
 import {
   KAFKA_SECRET_FILE,
@@ -44,8 +44,6 @@ import {
   unpack,
   USER
 } from '../../test/releases/release.js'
-import { createJobs, LEVEL_2 } from '../../test/upgrade/level-2.js'
-import { adminAt, LEVEL_3 } from '../../test/upgrade/level-3.js'
 import { scriptArguments } from '../script-arguments.js'
 import type { Client } from '../../src/api/index.js'
 import type { Contents } from '../../test/releases/contents.js'
@@ -64,8 +62,10 @@ const { version } = scriptArguments(
   cli => cli.positional('version', { demandOption: true, describe: 'the version of the release, such as 0.4.0' })
 )
 const target = join(RELEASES, version)
-if (!/^\d+\.\d+\.\d+$/.test(version) || existsSync(target)) {
-  console.error(`Can't freeze ${version}: it must be a version such as 1.2.0 that has no folder in ${RELEASES} yet`)
+const tags = execFileSync('git', ['tag', '--list', 'v*'], { encoding: 'utf8' }).split('\n')
+const isPublished = (release: string): boolean => tags.includes(`v${release}`)
+if (!/^\d+\.\d+\.\d+$/.test(version) || isPublished(version)) {
+  console.error(`Can't freeze ${version}: it must be a version such as 1.2.0 that has no tag yet`)
   process.exit(2)
 }
 
@@ -77,10 +77,19 @@ try {
   await createCells(join(home, CELLS_FOLDER))
   await writeFile(join(release, TAR_FILE), await packed(home))
   expectModels(await describeFiles(release), models)
+  await removeUnpublished()
   await cp(release, target, { recursive: true })
   console.log(`Wrote ${target}. Run dist/test/releases/releases.test.js, and commit it`)
 } finally {
   await rm(scratch, { recursive: true })
+}
+
+async function removeUnpublished (): Promise<void> {
+  for (const name of await readdir(RELEASES)) {
+    if (/^\d/.test(name) && !isPublished(name)) {
+      await rm(join(RELEASES, name), { recursive: true })
+    }
+  }
 }
 
 async function createFiles (home: string): Promise<ReadonlyMap<string, Model>> {
@@ -96,10 +105,7 @@ async function createFiles (home: string): Promise<ReadonlyMap<string, Model>> {
     models.set('locked', await createLockedTable(operator))
     await processOrders(operator)
     await useKafka(operator, running)
-    await useLevel2(operator, running)
-    for (const use of Object.values(LEVEL_3)) {
-      await use(operator, adminAt(options.httpPorts[0]!))
-    }
+    await useFeatures(operator, running)
     await operator.cluster.archive.flush()
     for (const name of ['plain', 'packed', 'archived']) {
       await models.get(name)!.write(1) // so that open segments have records, too
@@ -197,14 +203,14 @@ async function useKafka (operator: Client, { kafkaPorts }: Running): Promise<voi
   }
 }
 
-async function useLevel2 (client: Client, { kafkaPorts }: Running): Promise<void> {
+async function useFeatures (client: Client, { kafkaPorts, httpPorts }: Running): Promise<void> {
   await client.users.set('admin', { password: PASSWORD })
   await client.access.grant({ subject: 'User:admin', rights: ['operate'], streams: '*' })
   await createJobs(client)
   const brokers = await Promise.all(kafkaPorts.map(async port => await logIn(port, 'admin')))
   try {
-    for (const use of Object.values(LEVEL_2)) {
-      await use({ client, brokers })
+    for (const use of Object.values(FEATURES)) {
+      await use({ client, brokers, http: adminAt(httpPorts[0]!) })
     }
   } finally {
     brokers.forEach(broker => broker.close())

@@ -13,7 +13,7 @@ import { packedIn } from './packed.js'
 import { missingPrebuilds } from './prebuilds.js'
 
 const CHANGELOG = 'CHANGELOG.md'
-const FILES = [CHANGELOG, 'package.json', 'package-lock.json', 'test/fixtures/strict-fields.json']
+const FILES = [CHANGELOG, 'package.json', 'package-lock.json', 'test/fixtures']
 const UNRELEASED = '## [Unreleased]\n'
 /** what may name the version that is installed, as `catenary-1.2.3.tgz`, `catenary:1.2.3` or `version: 1.2.3` */
 const INSTALLING = ['README.md', 'docs', 'deploy']
@@ -72,7 +72,9 @@ function release (version) {
     run('git', 'add', ...FILES, ...installing)
     run('git', 'commit', '--message', `chore: release ${version}`)
   } catch (err) {
-    run('git', 'checkout', 'HEAD', '--', ...FILES, ...installing)
+    // The first release creates the baseline of the strict fields. Git only removes that file again if it is staged.
+    run('git', 'add', ...FILES)
+    run('git', 'restore', '--source=HEAD', '--staged', '--worktree', '--', ...FILES, ...installing)
     throw err
   }
   run('git', 'tag', '--annotate', tag, '--message', tag)

@@ -1,6 +1,7 @@
 /**
  * Compares the messages that nodes decode strictly or store with those of the last release. An older node rejects what
- * it doesn't know, so a newer one may only accept that from a new level on. The release script records the baseline:
+ * it doesn't know, so a newer one may only accept that from a new level on. The release script records the baseline,
+ * so there is none before the first release:
  *
  *   npm run strict-fields
  */
@@ -52,7 +53,7 @@ export function unsafeChanges (released: StrictFields, { level, fields }: Strict
   const messages = new Set(Object.keys(released.fields).map(name => name.split('.')[0]))
   const isLeveled = (definition: string): boolean => {
     const own = Number(definition.split(' ').at(-1))
-    return definition.includes('protocol version') || (own > released.level && own <= level)
+    return own > released.level && own <= level
   }
 
   return [
@@ -83,8 +84,7 @@ function definitionOf (field: protobuf.Field): string {
     `${field.id} ${label}${field.type}`,
     ...['as', 'choices', 'clamp'].flatMap(name => option(name) == null ? [] : `${name} ${option(name)}`),
     ...max == null ? [] : [`max ${max}`],
-    ...option('protocol_version') == null ? [] : [`protocol version ${option('protocol_version')}`],
-    option('receiver_level') == null ? `level ${option('level') ?? 1}` : `receiver's level ${option('receiver_level')}`
+    `level ${option('level') ?? 1}`
   ].join(', ')
 }
 

@@ -199,9 +199,8 @@ const SIMILAR_RIGHTS: Readonly<Record<number, Readonly<Record<number, GrantedRig
 }
 
 /**
- * Returns the rules that stand for an ALLOW in the catalog's own checks, in quotas, and in the snapshots of level 1.
- * They are coarser than the ACL, and ignore its host. So they never decide a request: `Access` does that, before a node
- * writes a command for a user.
+ * Returns the rules that stand for an ALLOW in the catalog's own checks and in quotas. They are coarser than the ACL,
+ * and ignore its host. So they never decide a request: `Access` does that, before a node writes a command for a user.
  */
 export function rulesOfAcl (
   { subject, user, pattern, resourceType, operation, origin: { by, height, requester } }: StoredAcl

@@ -391,18 +391,10 @@ export class KeyConflictError extends CatenaryError {
     name: 'KeyConflictError',
     wireCode: 110,
     category: 'conflict',
-    fields: { expected: 'number?', height: 'number?', index: 'number?', failed: 'text?' }
+    fields: { expected: 'number?', height: 'number?', index: 'number?' }
   }
-  /**
-   * @param expected - undefined if the key was expected to be absent
-   * @param failed - only in a master's answer to a frame: a message `FailedConditions` of `append.proto`, in base64
-   */
-  constructor (
-    readonly expected: number | undefined,
-    readonly height: number | undefined,
-    readonly index?: number,
-    readonly failed?: string
-  ) {
+  /** @param expected - undefined if the key was expected to be absent */
+  constructor (readonly expected: number | undefined, readonly height: number | undefined, readonly index?: number) {
     const key = index == null ? 'the key' : `the key of record ${index}`
     const words = (at: number | undefined): string => at == null ? 'absent' : `at height ${at}`
     super(`Expected ${key} to be ${words(expected)}, but it is ${words(height)}. Read it again, and retry`)
@@ -470,6 +462,22 @@ export class RejectedRecordError extends CatenaryError {
   }
   constructor (readonly stream: string, readonly height: number, readonly reason: RejectionReason) {
     super(`The record at height ${height} of ${stream} fails the check of its author, because ${REJECTIONS[reason]}`)
+  }
+}
+
+/**
+ * A master has refused a frame, because some of its conditions have failed. `append` gives each caller the error of its
+ * own condition instead. `failed` is a message `FailedConditions` of `append.proto`, in base64.
+ */
+export class FailedConditionsError extends CatenaryError {
+  static override readonly declares: Declaration = {
+    name: 'FailedConditionsError',
+    wireCode: 112,
+    category: 'conflict',
+    fields: { failed: 'text' }
+  }
+  constructor (readonly failed: string) {
+    super('The records were not written, because some of their conditions have failed')
   }
 }
 

@@ -2,8 +2,10 @@
 import { mkdir, readdir, readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { toString as bytesToString } from 'uint8arrays/to-string'
+import { earlierFormat } from '../base/earlier-format.js'
 import { StorageError, WrongDirectoryError } from '../base/errors.js'
 import { descriptorLimit } from '../base/files/descriptor-limit.js'
+import { writeInstead } from '../base/files/fresh-file.js'
 import { DiskStorage, STREAMS_FOLDER } from './disk-storage.js'
 import { isMissing, orIfMissing } from './disk/disk.js'
 import { FileDisk } from './disk/file-disk.js'
@@ -18,7 +20,10 @@ import type { Maps } from './disk/maps.js'
 export const STATE_FOLDER = 'state'
 /** files that every LevelDB database has, damaged or not */
 const LEVEL_FILE = /^(?:CURRENT|MANIFEST-\d+|\d+\.(?:log|ldb))$/
-/** its name until it is complete: an interrupted initialisation starts again */
+/** The file in the database's folder that has the directory's format. Opening the database would rewrite its files. */
+const FORMAT_FILE = 'format'
+const FORMAT = '4\n'
+/** the name of the database's folder until it is complete: an interrupted initialisation starts again */
 const NEW_STATE_FOLDER = 'state.new'
 /** the seals of trimmed segments, of which there may be many: not read at startup */
 const ARCHIVE_FOLDER = 'trimmed'
@@ -72,6 +77,7 @@ export async function initFolder (folder: string, options: FolderOptions = {}): 
   } finally {
     await values.close()
   }
+  await writeInstead(join(folder, NEW_STATE_FOLDER, FORMAT_FILE), FORMAT, 0o600)
   await disk.rename(NEW_STATE_FOLDER, STATE_FOLDER)
 
   return incarnation
@@ -127,7 +133,30 @@ export async function openFileStorage (
 
 /** Opens the database of a data directory. @throws {DirectoryLockedError | WrongDirectoryError | StorageError} */
 export async function openState (folder: string): Promise<LevelKeyValues> {
+  await checkFormat(folder)
+
   return await LevelKeyValues.open(join(folder, STATE_FOLDER), folder, { make: false, loose: MARKS })
+}
+
+/**
+ * Checks the format of a data directory, if the folder is one. It changes no file.
+ *
+ * @throws {StorageError} if another version has written the directory
+ */
+async function checkFormat (folder: string): Promise<void> {
+  if (!await isInitialised(folder)) {
+    return
+  }
+  const file = join(folder, STATE_FOLDER, FORMAT_FILE)
+  const format = await readFile(file, 'utf8').catch(orIfMissing(undefined))
+  if (format == null) {
+    throw new StorageError(earlierFormat(folder, 'data directory'))
+  }
+  if (format !== FORMAT) {
+    throw new StorageError(
+      `${file} doesn't have the format ${FORMAT.trim()}. If a newer version of Catenary has written the directory, use that version. Otherwise the file is damaged: copy it from another node`
+    )
+  }
 }
 
 /** Opens a data directory's second database, which has the seals of earlier segments. @throws {StorageError} */

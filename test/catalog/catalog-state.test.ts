@@ -942,12 +942,12 @@ describe('grants in the catalog', () => {
       ])
   })
 
-  it("the removal of a stream of Kafka's groups stays valid, because older nodes apply it", () => {
+  it("the removal of a stream of Kafka's groups is refused", () => {
     const name = groupStreamName('', 'kafka-0')
     const { streamId } = hashOf(streamGenesis(NODE, name))
     const removed = signed(OPERATOR, { streamRemoved: { streamId, graceMs: 0 } })
 
-    expect(apply(state, streamNamed(NODE, name), removed)).to.deep.equal([undefined, undefined])
+    expect(apply(state, streamNamed(NODE, name), removed)).to.deep.equal([undefined, 'InvalidArgumentError'])
   })
 
   it('a revocation applies to all streams that match its pattern, including their own access lists', () => {

@@ -50,10 +50,10 @@ describe("the catalog's recovery keys", () => {
     expect(apply(state, streamNamed(OPERATOR, 'after'))[0]).to.be.instanceOf(BusyError)
   })
 
-  it('are missing in a cluster of an earlier build, which is refused', () => {
+  it('are required in the genesis', () => {
     const genesis = decodeGenesis(catalogGenesis())
     const bytes = encodeGenesis({ ...genesis, descriptor: { ...genesis.descriptor, recoveryKeys: undefined } })
 
-    expect(() => foundCatalog(bytes)).to.throw(InvalidDescriptorError, 'earlier build')
+    expect(() => foundCatalog(bytes)).to.throw(InvalidDescriptorError, 'has no recovery keys')
   })
 })

@@ -4,8 +4,7 @@ import { InvalidFrameError } from '../../src/base/errors.js'
 import {
   compressZstd,
   decodeInJavaScript,
-  decompressWithoutAddon,
-  STORED_WORK_MAX
+  decompressWithoutAddon
 } from '../../src/chain/packs/codecs.js'
 import {
   batchOfPack,
@@ -202,12 +201,8 @@ describe('a pack', () => {
       }
     })
 
-    it('is decoded by browsers if it is stored already', () => {
-      const bytesMax = recordsBytesMax(bytes.length)
-
-      expect(decompressWithoutAddon(zstd, bytesMax, decodeInJavaScript)).to.equal('too large')
-      expect(toHex(decompressWithoutAddon(zstd, bytesMax, decodeInJavaScript, STORED_WORK_MAX) as Uint8Array))
-        .to.equal(toHex(plain))
+    it('is refused by the decoder of browsers', () => {
+      expect(decompressWithoutAddon(zstd, recordsBytesMax(bytes.length), decodeInJavaScript)).to.equal('too large')
     })
 
     it('is refused in an append', () => {

@@ -53,6 +53,7 @@ describe('a release', () => {
   const refusal = async (...args: string[]): Promise<string> =>
     run('node', SCRIPT, ...args).then(() => 'none', (err: unknown) => (err as { stderr: string }).stderr)
   const write = async (test: string): Promise<void> => {
+    const record = 'echo {} > test/fixtures/strict-fields.json'
     const devDependencies = Object.fromEntries(PACKAGES.map(name => [name, '1.0.0']))
     await writeFile(
       join(folder, 'package.json'),
@@ -61,7 +62,7 @@ describe('a release', () => {
         version: '0.1.0',
         devDependencies,
         files: ['CHANGELOG.md', 'prebuilds'],
-        scripts: { test, lint: test, 'test:faults': test, 'test:long': test, check: 'echo', 'strict-fields': test }
+        scripts: { test, lint: test, 'test:faults': test, 'test:long': test, check: 'echo', 'strict-fields': record }
       })
     )
     await writeFile(
@@ -78,7 +79,7 @@ describe('a release', () => {
     )
     await writeFile(join(folder, 'CHANGELOG.md'), CHANGELOG)
     await mkdir(join(folder, 'test/fixtures'), { recursive: true })
-    await writeFile(join(folder, 'test/fixtures/strict-fields.json'), '{}')
+    await writeFile(join(folder, 'test/fixtures/README.md'), '')
     await run('git', 'add', '.')
     await run('git', 'commit', '--quiet', '--message', 'all')
   }
@@ -116,6 +117,7 @@ describe('a release', () => {
     expect(said).to.include('npm publish example-0.2.0.tgz')
     expect(await readdir(folder)).to.include('example-0.2.0.tgz')
     expect(await run('git', 'log', '--format=%s%d', '-1')).to.match(/^chore: release 0\.2\.0 \(.*tag: v0\.2\.0/)
+    expect(await run('git', 'show', 'HEAD:test/fixtures/strict-fields.json')).to.equal('{}')
     expect(JSON.parse(await run('git', 'show', 'HEAD:package.json'))).to.include({ version: '0.2.0' })
     expect(await readFile(join(folder, 'CHANGELOG.md'), 'utf8')).to.match(
       /## \[Unreleased\]\n\n## \[0\.2\.0\] - \d{4}-\d\d-\d\d\n\n- A new thing\.\n\n## \[0\.1\.0\]/

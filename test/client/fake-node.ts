@@ -861,6 +861,7 @@ export class FakeConnector implements NodeConnector {
         nodes: [],
         unanswered: [],
         hasMoved: false,
+        needed: { from: 0, to: 1 },
         newest: { number: 0, baseHeight: 0, shards: [], replication }
       })
     )

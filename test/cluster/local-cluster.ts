@@ -69,15 +69,14 @@ export class LocalCluster extends Cluster<Node> {
     this.#options = options
   }
 
-  /** @param options - `level`: the cluster's first level @default the highest */
   static async start (
     count: number,
-    { level = LEVEL_MAX, ...options }: LocalOptions & { readonly level?: number } = {}
+    options: LocalOptions = {}
   ): Promise<LocalCluster> {
     const dir = await mkdtemp(join(tmpdir(), 'catenary-cluster-'))
     await initNodes(dir, { nodes: count, zone: options.zone, hasOperatorKey: true }, async nodes => {
       const operator = peerIdOf(await makeKey(join(dir, OPERATOR_KEY_FILE)))
-      return clusterOf(nodes, Date.now() * 1000, { operators: [operator], open: options.closed !== true, level })
+      return clusterOf(nodes, Date.now() * 1000, { operators: [operator], open: options.closed !== true, level: LEVEL_MAX })
     })
 
     return await LocalCluster.#run(dir, options)

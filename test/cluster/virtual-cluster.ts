@@ -80,8 +80,6 @@ export interface VirtualOptions extends Omit<VirtualNodeOptions, 'roomBytes'> {
    * connected
    */
   readonly gossipLoss?: number
-  /** the cluster's first level @default the highest */
-  readonly level?: number | undefined
   /** @default 1, or `CATENARY_TEST_SEED` */
   readonly seed?: number
 }
@@ -96,7 +94,7 @@ class Machines extends CalmCluster {
   readonly #options: VirtualOptions
 
   constructor (time: VirtualTime, keys: SeededKeys, count: number, options: VirtualOptions) {
-    const { zone = () => '', closed, kafka, http, level, seed = time.seed } = options
+    const { zone = () => '', closed, kafka, http, seed = time.seed } = options
     const zones = Array.from({ length: count }, (_, index) => zone(index))
     super(seed, count, {
       timeline: time.timeline,
@@ -105,7 +103,6 @@ class Machines extends CalmCluster {
       closed,
       kafka,
       http,
-      level,
       moves: false,
       isStopped: true
     })

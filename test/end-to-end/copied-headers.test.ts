@@ -112,19 +112,6 @@ describe('a copy of a signed record with an id', () => {
     })
   }
 
-  it('still verifies if a pipeline of an earlier version has kept its headers', async () => {
-    const source = await withJob(await create())
-    const target = await create()
-    await source.lock()
-    await source.pipe(target, { name: 'copy', map: () => null })
-    const writer = await SequenceWriter.open(target.parts.first, producerOf('copy', source.id))
-    writer.write((await firstIn(source)).data, 1)
-    await writer.drained()
-    writer.close()
-
-    expect(await target.pipeline('copy').verify({ map: ({ data }) => data })).to.include({ blocks: 1 })
-  })
-
   it('keeps its id in a restored stream while that id is in use, even if it is erased', async () => {
     const unmount = mountStore(BACKUP, site.cluster.world.bucket.newMemory())
     try {

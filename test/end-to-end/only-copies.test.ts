@@ -416,7 +416,7 @@ describe('a node with the only copy of a stream', () => {
     const { signer } = readTicket(await client.cluster.replace(peerOf(3)))
     await cluster.startNode(3)
     cluster.world.machines[3]!.life!.core!.runtime.catalogStream.submit = async () => {
-      throw new Error('A node of Catenary 0.3 submits nothing')
+      throw new Error('The node is too slow to void the ticket')
     }
     await cluster.sleep(3_000)
 

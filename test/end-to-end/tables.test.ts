@@ -16,6 +16,7 @@ import {
   UnconfirmedError
 } from '../../src/base/errors.js'
 import { fromText, hashOfKey, sha256, verifyProof } from '../../src/chain/index.js'
+import { keyTerm } from '../../src/chain/records/selector.js'
 import { Client, json, partitionOfKey, StreamBlock } from '../../src/api/surface.js'
 import { verifySignature } from '../../src/transport/signatures.js'
 import { collect } from '../client/support.js'
@@ -65,7 +66,7 @@ describe('keys', () => {
       client.context.metadata.peer(peerId),
       {
         stream: id,
-        key: sha256(fromText(key)),
+        selector: [[keyTerm(fromText(key))]],
         from: 0,
         to,
         limit: 9,
@@ -574,7 +575,7 @@ describe('keys', () => {
       })
       const request = {
         stream: stream.id,
-        key: sha256(fromText('a')),
+        selector: [[keyTerm(fromText('a'))]],
         from: 0,
         limit: 1,
         newestFirst: true,

@@ -125,11 +125,9 @@ describe('nodes with cells', () => {
     const partitions = await Promise.all(stream.partitions.map(async partition => await partition.info()))
     const retiring = cluster.cellsOf(0)[1]!
     const trimmed = { name: 'orders', isOpen: false, isHere: false, copies: 0, shards: 1, bytes: 0, lacks: false }
-    const lies = partitions.flatMap(({ segments }) => segments).map(({ segment, number }) => ({
-      ...trimmed,
-      segment,
-      number
-    }))
+    const lies = partitions.flatMap(({ stream, segments }) =>
+      segments.map(({ segment, number }) => ({ ...trimmed, stream, segment, number }))
+    )
     const honest = Object.getOwnPropertyDescriptor(NodeAdminService.prototype, 'askHeld')!
     NodeAdminService.prototype.askHeld = async function (asked) {
       const { peerId } = await this.status(retiring.peerId)

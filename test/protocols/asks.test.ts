@@ -402,6 +402,7 @@ describe('unary calls', () => {
       confirmPartition: async () => ({ peerId: '', incarnation: '', signature: new Uint8Array(0) }),
       stateErased: async ({ nonce }) => Buffer.from(nonce),
       askHeld: async ({ peer }) => [{
+        stream: someId(1),
         segment: someId(4),
         name: peer,
         number: 3,

@@ -54,6 +54,7 @@ const SAMPLES: readonly CatenaryError[] = [
   new errors.SelectorConflictError(3, 7),
   new errors.IdConflictError('a token', 3, 7),
   new errors.RejectedRecordError('orders', 3, 'repeat'),
+  new errors.FailedConditionsError('CgIIAQ=='),
   new errors.RepeatedIdsError('CgIIAQ=='),
   new errors.BusyError('the mailbox is full'),
   new errors.OverloadedError(),

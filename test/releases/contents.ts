@@ -14,8 +14,7 @@ import { logIn } from '../features/kafka/acl-client.js'
 import { RawClient } from '../features/kafka/raw-client.js'
 import { readPartition } from '../features/kafka/read-partition.js'
 import { brokersAt, TransactionalClient } from '../features/kafka/transactional-client.js'
-import { SHARE_GROUP } from '../upgrade/level-2.js'
-import { adminAt, HTTP_WRITERS } from '../upgrade/level-3.js'
+import { adminAt, HTTP_WRITERS, SHARE_GROUP } from './features.js'
 import { USER } from './release.js'
 import type { Client, Settings, Stream, StreamBlock, StreamRecord } from '../../src/api/index.js'
 import type { Running } from './release.js'
@@ -40,8 +39,7 @@ export interface Contents {
   readonly archive: unknown
   readonly backup: unknown
   readonly proofs: unknown
-  /** absent in 0.2.0 */
-  readonly cells?: unknown
+  readonly cells: unknown
 }
 
 export interface Records {

@@ -70,10 +70,10 @@ export class Site {
   }
 
   /** Starts the nodes. Call `prepare` next, and `stop` in any case. */
-  static async start ({ nodes, seed, level, cells = 1 }: Omit<Sequence, 'operations'>): Promise<Site> {
+  static async start ({ nodes, seed, cells = 1 }: Omit<Sequence, 'operations'>): Promise<Site> {
     const withCells = cells > 1 ? { cells: () => cells } : {}
 
-    return new Site(await VirtualCluster.start(nodes, { ...OPTIONS, ...withCells, seed: seed ?? 1, level }))
+    return new Site(await VirtualCluster.start(nodes, { ...OPTIONS, ...withCells, seed: seed ?? 1 }))
   }
 
   /** Connects the clients, grants their permissions, and enables the archive. */

@@ -15,8 +15,6 @@ const FIELD_OPTIONS = [
   '(choices)',
   '(omit_empty)',
   '(level)',
-  '(protocol_version)',
-  '(receiver_level)',
   'packed',
   'proto3_optional'
 ]

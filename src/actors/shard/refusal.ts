@@ -2,7 +2,7 @@ import { formatToken, idToHash, toHex, wholeNameOf } from '../../chain/index.js'
 import {
   BusyError,
   InvalidArgumentError,
-  KeyConflictError,
+  FailedConditionsError,
   MalformedRecordError,
   MasterReplacedError,
   NotMasterError,
@@ -56,8 +56,8 @@ export function refusalError (refusal: Refusal, shard: RefusingShard, request?: 
         : new PartitionsChangedError(wholeNameOf(shard.descriptor.settings), refusal.partitions)
     case 'tailMismatch':
       return new TailMismatchError(tailToken(shard, request?.expectTail), tailToken(shard, refusal.tail))
-    case 'keyConflict':
-      return new KeyConflictError(refusal.expected, refusal.height, refusal.index, refusal.failed)
+    case 'failedConditions':
+      return new FailedConditionsError(refusal.failed)
     case 'untimely':
       return whyUntimely(request?.signingTimes, refusal.timestamp) ?? new MalformedRecordError('it has a wrong time', 0)
     case 'tooLarge':

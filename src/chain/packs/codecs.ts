@@ -31,15 +31,10 @@ const WINDOW_BYTES_MAX = 8 * 1024 * 1024
  */
 const MOVED_PER_BYTE = 64
 /**
- * The maximum time that `fzstd` may spend on copying its window for newly written data, expressed as the number of
- * bytes that take as long to decode.
+ * The maximum time that `fzstd` may spend on copying its window, expressed as the number of bytes that take as long to
+ * decode.
  */
-const NEW_WORK_MAX = 8 * 1024 * 1024
-/**
- * Like `NEW_WORK_MAX`, for data that is already stored. It is higher because Catenary 0.2.0 has stored zstd frames with
- * one block for each of 16,384 records.
- */
-export const STORED_WORK_MAX = 1024 * 1024 * 1024
+const WORK_MAX = 8 * 1024 * 1024
 
 /** a reused buffer for the addon's output, whose length isn't known in advance */
 let scratch: Uint8Array = new Uint8Array(0)
@@ -75,28 +70,22 @@ export function compressZstd (bytes: Uint8Array): Uint8Array | undefined {
   return nativeCodecs == null ? platformZstd?.compress(bytes) : compressNatively('zstd', bytes)
 }
 
-/**
- * Decodes any number of zstd frames, to at most `bytesMax` bytes. `workMax` limits the time that the JavaScript decoder
- * `fzstd` may spend on copying, and doesn't affect other decoders: see `NEW_WORK_MAX`.
- */
-export function decompressZstd (bytes: Uint8Array, bytesMax: number, workMax?: number): Decompressed {
-  return nativeCodecs == null
-    ? decompressWithoutAddon(bytes, bytesMax, undefined, workMax)
-    : natively('unzstd', bytes, bytesMax)
+/** Decodes any number of zstd frames, to at most `bytesMax` bytes. */
+export function decompressZstd (bytes: Uint8Array, bytesMax: number): Decompressed {
+  return nativeCodecs == null ? decompressWithoutAddon(bytes, bytesMax) : natively('unzstd', bytes, bytesMax)
 }
 
 /** Like `decompressZstd`, with the platform's decoder or else with `fzstd`. */
 export function decompressWithoutAddon (
   bytes: Uint8Array,
   bytesMax: number,
-  decode = platformZstd?.decompress ?? decodeInJavaScript,
-  workMax = NEW_WORK_MAX
+  decode = platformZstd?.decompress ?? decodeInJavaScript
 ): Decompressed {
   const frames = zstdFramesOf(bytes, bytesMax)
   if (frames == null) {
     return 'damaged'
   }
-  if (decode === decodeInJavaScript && workOf(frames) > Math.max(bytesMax, workMax)) {
+  if (decode === decodeInJavaScript && workOf(frames) > Math.max(bytesMax, WORK_MAX)) {
     return 'too large'
   }
   const parts: Uint8Array[] = []
@@ -143,7 +132,7 @@ export function isPortableZstd (bytes: Uint8Array, bytesMax: number, framesMax =
 
 /** Returns false if zstd data has so many blocks that `fzstd` would be slow with it. Nodes store no such data. */
 export function isQuickZstd (bytes: Uint8Array, bytesMax: number): boolean {
-  return workOf(zstdFramesOf(bytes, bytesMax) ?? []) <= NEW_WORK_MAX
+  return workOf(zstdFramesOf(bytes, bytesMax) ?? []) <= WORK_MAX
 }
 
 /** Decodes one frame with `fzstd`. */

@@ -15,8 +15,7 @@ import {
   decompressZstd,
   isPortableZstd,
   isQuickZstd,
-  scratchOf,
-  STORED_WORK_MAX
+  scratchOf
 } from './codecs.js'
 import { FRAME_BYTES_MAX, FRAME_HEADER_BYTES, LARGE_FRAME_BYTES_MAX } from '../frames/frame.js'
 import { frameLengthAt, parseFrame } from '../frames/frame-parser.js'
@@ -321,7 +320,7 @@ function compressedInPieces (bytes: Uint8Array): Uint8Array {
 }
 
 function decompressed (zstd: Uint8Array, bytesMax: number): Uint8Array {
-  const result = decompressZstd(zstd, bytesMax, STORED_WORK_MAX)
+  const result = decompressZstd(zstd, bytesMax)
   if (typeof result === 'string') {
     const what = result === 'damaged' ? 'damaged zstd data' : `a part of more than the ${bytesMax} bytes that it allows`
     throw invalidPack(`has ${what}`, PACK_HEADER_BYTES)

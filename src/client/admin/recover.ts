@@ -117,7 +117,7 @@ export interface SigningOptions {
    * @default true if the signer is one of the client's `trustKeys`
    */
   readonly isNewKey?: boolean | undefined
-  /** the recoveries in the chain before the cut, which needs level 3 @default those that the catalog lists */
+  /** the recoveries in the chain before the cut @default those that the catalog lists */
   readonly earlier?: readonly EarlierRecovery[] | undefined
 }
 

@@ -21,7 +21,7 @@ import {
   ClosedError,
   DeadlineError,
   InvalidArgumentError,
-  KeyConflictError,
+  FailedConditionsError,
   LostBlocksError,
   MalformedRecordError,
   MasterReplacedError,
@@ -628,7 +628,7 @@ export class AppendQueue {
     ) {
       if (
         err instanceof AckTimeoutError || (err instanceof TailMismatchError && entry.expectTail != null) ||
-        (err instanceof KeyConflictError && (entry.expectKey ?? entry.ifNone) != null) || isContentRefused ||
+        (err instanceof FailedConditionsError && (entry.expectKey ?? entry.ifNone) != null) || isContentRefused ||
         (err instanceof RepeatedIdsError && entry.hasIds === true)
       ) {
         // These errors leave no gap in the sequence, so only this frame fails and the queue continues.

@@ -9,6 +9,7 @@ import {
   BusyError,
   ClosedError,
   DeadlineError,
+  FailedConditionsError,
   KeyConflictError,
   LostBlocksError,
   PartitionsChangedError,
@@ -319,9 +320,9 @@ async function answerRefusal (
   target: SharedTarget,
   routes: SharedRoutes
 ): Promise<readonly SharedAppend[]> {
-  if (err instanceof KeyConflictError || err instanceof RepeatedIdsError) {
+  if (err instanceof FailedConditionsError || err instanceof RepeatedIdsError) {
     const owners = appends.flatMap(append => append.call.blocks.map(() => append))
-    const answered = err instanceof KeyConflictError ? answerConflicts(err, owners) : answerRepeats(err, owners, routes)
+    const answered = err instanceof FailedConditionsError ? answerConflicts(err, owners) : answerRepeats(err, owners, routes)
     return appends.filter(append => !answered.has(append))
   }
   if (appends.length > 1) {
@@ -344,7 +345,7 @@ async function isEmpty (target: SharedTarget): Promise<boolean> {
 }
 
 /** Rejects the appends whose conditions have failed, and returns them. @param owners - the append of each block */
-function answerConflicts (refusal: KeyConflictError, owners: readonly SharedAppend[]): Set<SharedAppend> {
+function answerConflicts (refusal: FailedConditionsError, owners: readonly SharedAppend[]): Set<SharedAppend> {
   const answered = new Set<SharedAppend>()
   for (const [index, err] of failedConditionsIn(refusal, owners.length)) {
     const append = owners[index]!

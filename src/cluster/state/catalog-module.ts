@@ -6,6 +6,7 @@
 import { compareText } from '../../base/compare-text.js'
 import type { CatenaryError } from '../../base/errors.js'
 import type { AnyCatalogChange, Genesis, Height, CatalogChangeName, StreamId, Timestamp } from '../../chain/index.js'
+import type { Acl } from '../../chain/pb/catalog.pb.js'
 
 /** The context in which a command is applied. */
 export interface ApplyContext {
@@ -21,6 +22,8 @@ export interface ApplyContext {
   readonly isNode: (peer: string) => boolean
   /** Returns the stream with a name, as of this command, without removed ones. */
   readonly holderOf: (name: string) => StreamId | undefined
+  /** Returns why an ACL can never match, as of this command; undefined if it can. */
+  readonly whyUnmatchable: (acl: Acl) => string | undefined
   /** Returns another module's part of the state. */
   readonly part: <P>(module: CatalogModule<P>) => P
 }

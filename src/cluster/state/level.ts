@@ -2,7 +2,7 @@
  * The cluster's level, which decides which features its nodes may use. Only an operator raises it, and only once all
  * members support the new level. A restore, which replaces all members, may raise it too. It never decreases.
  */
-import { InvalidArgumentError } from '../../base/errors.js'
+import { InvalidArgumentError, InvalidDescriptorError } from '../../base/errors.js'
 import { checkSupported, LEVEL_MAX, whyNotRaised } from '../../base/level.js'
 import { LevelRaised as PbLevelRaised } from '../../chain/pb/catalog.pb.js'
 import { members } from './members.js'
@@ -14,9 +14,7 @@ export const clusterLevel: CatalogModule<{ level: number }> = {
 
   start: ({ founding }, cluster) => {
     if (founding?.level == null) {
-      throw new InvalidArgumentError(
-        `Cluster ${cluster} has no level, because a pre-release build of Catenary created it. Run it with that build, or create a new cluster`
-      )
+      throw new InvalidDescriptorError(`the genesis of cluster ${cluster} has no level`)
     }
 
     return { level: checkKnown(founding.level) }

@@ -15,9 +15,7 @@ export const recoveryKeys: CatalogModule<RecoveryKeys> = {
 
   start: ({ descriptor }, cluster) => {
     if (descriptor.recoveryKeys == null) {
-      throw new InvalidDescriptorError(
-        `cluster ${cluster} has no recovery keys, because an earlier build of Catenary created it. Run it with that build, or create a new cluster`
-      )
+      throw new InvalidDescriptorError(`the genesis of cluster ${cluster} has no recovery keys`)
     }
 
     return { current: descriptor.recoveryKeys }

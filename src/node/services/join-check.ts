@@ -43,7 +43,7 @@ export async function checkPlaceIsFree (
   if (holder != null && holder !== peerId && holder !== replaces && await isRunning([holder], options)) {
     throw new BusyError(`The name ${name} belongs to ${holder}, which is running. Give the new node another --name`)
   }
-  // A node that has returned voids the ticket itself. But that takes a moment, and a node of Catenary 0.3 never does.
+  // A node that has returned voids the ticket itself, but that takes a moment.
   const active = cellsOf(part.members.values(), replaces).filter(({ draining }) => draining == null)
   if (active.length > 0 && await isRunning(active.map(cell => cell.peerId), options)) {
     throw new BusyError(`The ticket replaces ${replaces}, which is running again. Drain it, and get a new ticket`)

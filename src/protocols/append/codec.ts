@@ -43,9 +43,7 @@ export function encodeAppendRequest (id: number, request: AppendRequest): [Uint8
     producerName: request.producerName,
     expectTail: expectTail === 'empty' ? undefined : expectTail,
     expectEmpty: expectTail === 'empty',
-    ifHeight: typeof expectKey === 'number' ? expectKey : undefined,
-    conditions: typeof expectKey === 'object' ? expectKey : [],
-    ifAbsent: expectKey === 'absent',
+    conditions: expectKey ?? [],
     ifNone: request.ifNone,
     fence: request.fence,
     ackTimeoutMs: request.ackTimeoutMs,
@@ -83,12 +81,6 @@ export function decodeAppendRequest (bytes: Uint8Array): ArrivedAppend {
     throw new ProtocolError(`${pb.frame.length - part.length} unexpected bytes after the frame`)
   }
 
-  const single = pb.ifAbsent === true ? 'absent' as const : pb.ifHeight
-  if (single != null && pb.conditions.length > 0) {
-    throw new ProtocolError("AppendRequest.conditions can't be combined with ifHeight or ifAbsent")
-  }
-  const expectKey = pb.conditions.length > 0 ? pb.conditions : single
-
   const request: AppendHead & { frame?: Frame, hasIds?: boolean } = {
     stream: pb.stream,
     frame: undefined,
@@ -97,7 +89,7 @@ export function decodeAppendRequest (bytes: Uint8Array): ArrivedAppend {
     ...pb.mayBeFrom == null ? {} : { mayBeFrom: pb.mayBeFrom },
     producerName: pb.producerName,
     expectTail: pb.expectEmpty ? 'empty' : pb.expectTail,
-    ...expectKey == null ? {} : { expectKey },
+    ...pb.conditions.length === 0 ? {} : { expectKey: pb.conditions },
     ...pb.ifNone == null ? {} : { ifNone: pb.ifNone },
     ...pb.fence == null ? {} : { fence: pb.fence },
     ackTimeoutMs: pb.ackTimeoutMs,

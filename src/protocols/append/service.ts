@@ -52,11 +52,8 @@ export interface AppendRequest {
   readonly producerName: string
   /** expected hash of the stream's last data block, `empty` if it has none: otherwise the append fails */
   readonly expectTail?: Uint8Array | 'empty'
-  /**
-   * for a single record: the expected height of its key's latest record, `absent` if that has no value. For several, a
-   * list that isn't empty
-   */
-  readonly expectKey?: Height | 'absent' | readonly KeyCondition[]
+  /** the expected heights of the latest records of some keys. The list isn't empty */
+  readonly expectKey?: readonly KeyCondition[]
   /** conditions that no record from a height on matches a selector */
   readonly ifNone?: readonly SelectorCondition[] | undefined
   /** the condition that another producer hasn't passed a sequence */

@@ -16,7 +16,6 @@ import { formatCount } from '../../syntax/sizes.js'
 import { openPartitionById } from '../../options/open-stream.js'
 import { writeTombstone } from '../../../client/admin/key-erasure.js'
 import { matches, RecordTerms } from '../../../chain/records/selector.js'
-import { isOneKey } from '../../../client/read/key-finder.js'
 import type { Selector } from '../../../chain/records/selector.js'
 import type { Height, HeightRange, StreamId } from '../../../chain/index.js'
 import type { Client, Stream } from '../../../api/surface.js'
@@ -94,7 +93,7 @@ export async function findCopies (
         )
         if (all.some(({ sourceHeight }) => !isInAscending(ranges, sourceHeight))) {
           const whole = wholeNameOf(stream.settings)
-          const part = isOneKey(selector!) ? 'key' : 'header'
+          const part = selector!.flat().some(({ header }) => header != null) ? 'header' : 'key'
           const command = part === 'key'
             ? `catenary stream erase ${whole} --record-key KEY --derived`
             : `catenary stream erase ${whole} --header NAME=VALUE --derived`

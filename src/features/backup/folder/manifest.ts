@@ -28,7 +28,7 @@ import type {
 } from '../../../chain/index.js'
 
 /** version of manifests */
-export const BACKUP_VERSION = 3
+export const BACKUP_VERSION = 4
 
 export interface BackedUpStream {
   readonly name: string
@@ -93,9 +93,7 @@ export interface Manifest {
 
 /** Returns true if a run has everything that was acknowledged before its `moment`. */
 export function isComplete ({ missing, streams, isFromData }: Manifest): boolean {
-  // Version 0.3.0 didn't set `isFromData`, but only its runs from stopped nodes have unsigned blocks.
-  return missing == null && isFromData == null &&
-    streams.every(({ holes, unsigned }) => holes == null && unsigned == null)
+  return missing == null && isFromData == null && streams.every(({ holes }) => holes == null)
 }
 
 /** Returns true if a run counts among the runs that a backup keeps. */

@@ -120,7 +120,6 @@ class BackupSource implements RecoverySource {
     if (sealFrame != null) {
       this.#seals.push({ frameBytes: sealFrame, certificate: this.#receipt! })
     }
-    // The seal decides this, because a run of an earlier version may not have marked a locked stream as locked.
     const hasNext = sealFrame != null && namedBySeal(this.#stream.id, sealFrame) != null
     this.newest = await this.#openProofAt(hasNext ? last + 1 : Math.max(0, last))
   }

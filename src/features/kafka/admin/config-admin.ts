@@ -27,7 +27,8 @@ import {
   synonymsOf,
   warnOfIgnoredConfigs
 } from '../topics/topic-configs.js'
-import { allTopics, isTopicName } from '../topics/topics.js'
+import { isTopicName } from '../../../access/topic-name.js'
+import { allTopics } from '../topics/topics.js'
 import { configsToChange, describeShareConfigs, groupConfigsCommand } from '../share/group-configs.js'
 import { SHARE_CONFIGS } from '../share/share-settings.js'
 import type { Partition } from '../../../client/partition.js'

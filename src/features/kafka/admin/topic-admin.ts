@@ -20,7 +20,8 @@ import {
   storedConfigs,
   warnOfIgnoredConfigs
 } from '../topics/topic-configs.js'
-import { allTopics, isReserved, isTopicId, isTopicName, partitionsOf, topicById, topicId } from '../topics/topics.js'
+import { isTopicName } from '../../../access/topic-name.js'
+import { allTopics, isReserved, isTopicId, partitionsOf, topicById, topicId } from '../topics/topics.js'
 import { formatCount } from '../../../base/format-count.js'
 import type { Right } from '../../../access/rights.js'
 import type { Settings, StreamId } from '../../../chain/index.js'

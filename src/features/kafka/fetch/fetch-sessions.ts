@@ -6,7 +6,7 @@
 import { onAbort } from '../../../base/abort.js'
 import { distinctPartitions } from '../wire/distinct.js'
 import { KAFKA } from '../wire/errors.js'
-import { isTopicName } from '../topics/topics.js'
+import { isTopicName } from '../../../access/topic-name.js'
 import type { Clock } from '../../../base/clock.js'
 import type { RequestOf } from '../wire/apis.js'
 import type { ItemOf } from '../wire/schema.js'

@@ -1,7 +1,7 @@
 /** Converts requests of Kafka's consumer protocol into calls of a `ConsumerGroup`, and the results into responses. */
 import { KAFKA, KafkaError } from '../wire/errors.js'
 import { awaitPartitions, mayUseTopic, topicAsked } from '../topics/topic-access.js'
-import { isTopicName } from '../topics/topics.js'
+import { isTopicName } from '../../../access/topic-name.js'
 import { ASSIGNORS, isAssignorName, partitionId } from './assignors.js'
 import { AWAY, JOIN } from './consumer.js'
 import { byTopic } from './consumer-codec.js'

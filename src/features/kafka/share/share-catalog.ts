@@ -11,7 +11,7 @@ import {
   toHex
 } from '../../../chain/index.js'
 import { SHARE_PREFIX } from '../../../chain/share-prefix.js'
-import { isTopicName } from '../topics/topics.js'
+import { isTopicName } from '../../../access/topic-name.js'
 import { KAFKA, KafkaError } from '../wire/errors.js'
 import type { GatewayRuntime } from '../runtime.js'
 import type { StreamId } from '../../../chain/index.js'

@@ -1,10 +1,9 @@
 /** The streams that Kafka clients see as topics: those whose names Kafka accepts, each with its partitions. */
+import { isTopicName } from '../../../access/topic-name.js'
 import { CATALOG_NAME, idToHash, partitionName, toHex, wholeNameOf } from '../../../chain/index.js'
 import type { Height, StreamId } from '../../../chain/index.js'
 import type { CatalogActor, NamedStream } from '../../../cluster/catalog.js'
 
-/** what Kafka accepts as the name of a topic */
-const TOPIC_NAME = /^[\w.-]{1,249}$/
 const TOPIC_ID_BYTES = 16
 /**
  * Kafka's internal topics, which clients can't create. They are refused because a monitoring tool would read an empty
@@ -20,10 +19,6 @@ export function isReserved (name: string): boolean {
 /** Returns false for the zero id, which a request has if it identifies its topic by name. */
 export function isTopicId (id: string): boolean {
   return /[^0]/.test(id)
-}
-
-export function isTopicName (name: string): boolean {
-  return TOPIC_NAME.test(name) && name !== '.' && name !== '..' && name !== CATALOG_NAME
 }
 
 /** Returns a topic's partitions in order; an empty list if it doesn't exist, or isn't completely created yet. */

@@ -6,7 +6,8 @@ import { groupBy } from '../../../base/group-by.js'
 import { isPeerId } from '../../../chain/index.js'
 import { adminFailure, KAFKA, KafkaError } from '../wire/errors.js'
 import { Delegation } from './delegation.js'
-import { whyUnmatchable } from './unmatchable-acls.js'
+import { partOf } from '../../../cluster/state/catalog-state.js'
+import { whyUnmatchable } from '../../../cluster/state/unmatchable-acls.js'
 import type { StoredAcl } from '../../../access/acl-set.js'
 import type { Acl } from '../../../chain/pb/catalog.pb.js'
 import type { RequestOf, ResponseOf } from '../wire/apis.js'
@@ -84,8 +85,8 @@ export class AclAdmin {
       if (refusal != null) {
         throw new KafkaError(KAFKA.clusterAuthorizationFailed, refusal.message)
       }
-      // Tools send all their ACLs again and again, including those that an earlier version has accepted.
-      const reason = catalog.rules.acls.has(acl) ? undefined : whyUnmatchable(acl, catalog)
+      // The catalog would refuse all ACLs of the command, while Kafka answers each one separately.
+      const reason = whyUnmatchable(acl, module => partOf(catalog.state, module))
       if (reason != null) {
         throw invalid(reason)
       }

@@ -123,11 +123,9 @@ export class UserAdmin {
    */
   #pairedWith ({ user, mechanism }: UserPassword): UserPassword[] {
     const { catalog: { users: { passwords } }, vault } = this.#runtime
-    const old = passwords.get(passwordKey({ user, mechanism }))
     const others = SCRAM_NUMBERS.filter(other => other !== mechanism)
       .flatMap(other => passwords.get(passwordKey({ user, mechanism: other })) ?? [])
 
-    // Version 0.2.0 didn't mark pairs. But only a pair is first stored by a single command.
-    return others.filter(other => other.since === old?.since || (vault.hasSecret && vault.isPaired(other)))
+    return others.filter(other => vault.hasSecret && vault.isPaired(other))
   }
 }

@@ -140,7 +140,7 @@ function checkMade (
   block: StreamBlock,
   { name, target }: Pick<LineageOptions, 'name' | 'target'>
 ): void {
-  // The pipeline may have signed its result, and earlier versions have kept the original's id and signature.
+  // The pipeline may have signed its result.
   const comparable = (data: Uint8Array): Uint8Array => target.settings.content === 'records' ? copiedRecord(data) : data
   if (made == null || !bytesEqual(comparable(made), comparable(cursor.data))) {
     throw new BrokenChainError(`pipeline ${name} has made something else of block ${block.token}`, cursor.height)

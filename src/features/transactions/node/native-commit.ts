@@ -268,7 +268,7 @@ async function framesOf (
     if (genesis.descriptor.settings.content === 'records' && frames.some(frame => signingTimesOf(frame, target))) {
       // The master is asked again, because its time may have jumped since its last answer.
       coordinator.targets.forget(target)
-      const { timestamp = clock.nowMicros() } = await coordinator.targets.admit(target)
+      const { timestamp } = await coordinator.targets.admit(target)
       checkSigningTimes(frames, target, timestamp)
     }
   } catch (err) {

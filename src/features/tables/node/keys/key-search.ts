@@ -21,7 +21,6 @@ import { SUMMARY_SEGMENTS } from '../../../../storage/segments/key-summaries.js'
 import { candidatesOf, hashSelector, seekInBuckets, STILL_SEARCHING } from './candidates.js'
 import { FrameRecords } from './frame-records.js'
 import { indexedNamesOf } from './index-pairs.js'
-import { fieldsOfSelector } from './request-selectors.js'
 import { listedOf } from '../../../../actors/sealed/segment-list.js'
 import { FIND } from '../../../../protocols/find/calls.js'
 import { TransferAwareClock } from '../../../../base/slow-transfers.js'
@@ -542,7 +541,7 @@ export class KeySearch {
     const { stream, selector, from, to, newestFirst } = query
     const request = {
       stream,
-      ...fieldsOfSelector(selector),
+      selector,
       from,
       to,
       limit,

@@ -1,20 +1,20 @@
-/**
- * Recognizes ACLs that no request can ever match. Their author would otherwise rely on a DENY that protects nothing.
- * The catalog accepts such ACLs, because earlier versions have stored them.
- */
-import { isAbout, operationInWords, OPERATIONS, RESOURCE_TYPES } from '../../../access/acls.js'
-import { objectOf } from '../../../access/grant-judge.js'
-import { ALL, isPattern, NODES } from '../../../access/rules.js'
-import { ANONYMOUS, ANONYMOUS_NAME, isUserId, SCRAM_NUMBERS, USER_PREFIX, USERS } from '../../../access/users.js'
-import { parseAddressRange } from '../../../base/address-range.js'
-import { isPeerId, kindOf } from '../../../chain/index.js'
-import { partOf } from '../../../cluster/state/catalog-state.js'
-import { keyNames } from '../../../cluster/state/key-names.js'
-import { passwordKey } from '../../../cluster/state/users.js'
-import { isTopicName } from '../topics/topics.js'
-import type { OperationName } from '../../../access/acls.js'
-import type { Acl } from '../../../chain/pb/catalog.pb.js'
-import type { CatalogActor } from '../../../cluster/catalog.js'
+/** Recognizes ACLs that no request can ever match. Their author would otherwise rely on a DENY that protects nothing. */
+import { isAbout, operationInWords, OPERATIONS, RESOURCE_TYPES } from '../../access/acls.js'
+import { objectOf } from '../../access/grant-judge.js'
+import { ALL, isPattern, NODES } from '../../access/rules.js'
+import { isTopicName } from '../../access/topic-name.js'
+import { ANONYMOUS, ANONYMOUS_NAME, isUserId, SCRAM_NUMBERS, USER_PREFIX, USERS } from '../../access/users.js'
+import { parseAddressRange } from '../../base/address-range.js'
+import { isPeerId, kindOf } from '../../chain/index.js'
+import { access } from './access.js'
+import { keyNames } from './key-names.js'
+import { members } from './members.js'
+import { byNameOrAlias } from './partitions.js'
+import { streams } from './streams.js'
+import { passwordKey, users } from './users.js'
+import type { OperationName } from '../../access/acls.js'
+import type { Acl } from '../../chain/pb/catalog.pb.js'
+import type { ApplyContext } from './catalog-module.js'
 
 /**
  * The operations that Kafka's requests need on each type of resource. Those of features that Catenary lacks, such as
@@ -47,11 +47,15 @@ const OPERATIONS_ON: Readonly<Record<number, readonly OperationName[]>> = {
   [RESOURCE_TYPES.user]: ['CREATE_TOKENS', 'DESCRIBE_TOKENS']
 }
 
-type Catalog = Pick<CatalogActor, 'byNameOrAlias' | 'member' | 'rules' | 'state' | 'users'>
+type PartOf = ApplyContext['part']
 
-/** Returns why a valid ACL can never match, and what to do instead; undefined if it can match. */
-export function whyUnmatchable (acl: Acl, catalog: Catalog): string | undefined {
-  const reason = whyNoOperation(acl) ?? whyNoHost(acl) ?? whyNoTopic(acl, catalog) ?? whyNoClient(acl, catalog)
+/** Returns why a valid ACL can never match, and what to do instead. Returns undefined if it can match, or exists. */
+export function whyUnmatchable (acl: Acl, part: PartOf): string | undefined {
+  // Tools send all their ACLs again and again, and a name may have got another meaning since its ACL was added.
+  if (part(access).acls.has(acl)) {
+    return undefined
+  }
+  const reason = whyNoOperation(acl) ?? whyNoHost(acl) ?? whyNoTopic(acl, part) ?? whyNoClient(acl, part)
 
   return reason == null ? undefined : `This ACL would never apply, because ${reason}`
 }
@@ -73,18 +77,19 @@ function whyNoHost ({ host }: Acl): string | undefined {
     : undefined
 }
 
-function whyNoTopic ({ resourceType, pattern, user, isDenial }: Acl, catalog: Catalog): string | undefined {
+function whyNoTopic ({ resourceType, pattern, user, isDenial }: Acl, part: PartOf): string | undefined {
   if (resourceType !== RESOURCE_TYPES.topic) {
     return undefined
   }
   if (!isPattern(pattern)) {
     return "the name of a stream only has visible ASCII characters. Check the topic's name"
   }
-  const governing = objectOf(catalog.rules, { name: pattern, stream: catalog.byNameOrAlias(pattern)?.stream }).pattern
+  const { stream } = byNameOrAlias(part(streams), pattern) ?? {}
+  const governing = objectOf(part(access), { name: pattern, stream }).pattern
   if (governing === '' || kindOf(pattern).name === 'catalog') {
     return `${pattern} belongs to the whole cluster. Use an ACL on the cluster, a group or a transactional id`
   }
-  const whole = catalog.byNameOrAlias(governing)?.name ?? governing
+  const whole = byNameOrAlias(part(streams), governing)?.name ?? governing
   if (whole !== pattern) {
     return `${pattern} has the permissions of ${whole}. Name that instead`
   }
@@ -97,11 +102,11 @@ function whyNoTopic ({ resourceType, pattern, user, isDenial }: Acl, catalog: Ca
   return undefined
 }
 
-function whyNoClient ({ user, isDenial }: Acl, catalog: Catalog): string | undefined {
-  if (SCRAM_NUMBERS.some(mechanism => catalog.users.passwords.has(passwordKey({ user, mechanism })))) {
+function whyNoClient ({ user, isDenial }: Acl, part: PartOf): string | undefined {
+  if (SCRAM_NUMBERS.some(mechanism => part(users).passwords.has(passwordKey({ user, mechanism })))) {
     return undefined
   }
-  if (catalog.member(user) != null) {
+  if (part(members).members.has(user)) {
     return 'nodes are exempt from ACLs. Revoke the grants of the nodes instead'
   }
   if (user === ANONYMOUS) {
@@ -110,13 +115,13 @@ function whyNoClient ({ user, isDenial }: Acl, catalog: Catalog): string | undef
   if (isPeerId(user) && isUserId(user)) {
     return "it has a user's peer id. Use the user's name"
   }
-  if (user === NODES || user === USERS || catalog.rules.groups.has(user)) {
+  if (user === NODES || user === USERS || part(access).groups.has(user)) {
     return `it can't name a key group. Add an ACL for each user or key, or for ${USER_PREFIX}${ALL}`
   }
   if (user !== ALL && user.endsWith(ALL)) {
     return `a user's name can't be a prefix. Add an ACL for each user, or for ${USER_PREFIX}${ALL}`
   }
-  const key = [...partOf(catalog.state, keyNames).values()].find(({ name }) => name === user)
+  const key = [...part(keyNames).values()].find(({ name }) => name === user)
   if (key != null) {
     const remedy = isDenial === true ? `${USER_PREFIX}${key.peer}` : `catenary grant ${user} RIGHTS PATTERN`
     return `${user} is the name of a key. Use: ${remedy}. If you mean a user, set its password or rename the key first`

@@ -1,17 +1,32 @@
-/** Uses each feature of level 2 once, for the frozen files of a release. */
+/** Uses features that leave something on disk, once each, for the frozen files of a release. */
+import { connect } from 'node:net'
 import { eventually } from '../cluster/eventually.js'
-import { createAcls, quotaChange, throwIfFailed } from '../features/kafka/acl-client.js'
+import { basic, HttpClient, succeeded } from '../features/http-api/http-client.js'
+import { createAcls, PASSWORD, quotaChange, throwIfFailed } from '../features/kafka/acl-client.js'
 import { groupConfigsRequest, ShareConsumer } from '../features/kafka/share-consumer.js'
 import type { Client } from '../../src/api/surface.js'
+import type { RequestHeaders } from '../features/http-api/http-client.js'
 import type { RawClient } from '../features/kafka/raw-client.js'
 
 const SMALL = { content: 'records', segmentBytes: 64 * 1024 } as const
 export const SHARE_GROUP = 'workers'
+const TEXT = { 'content-type': 'text/plain' }
+/** the headers of the last request of each HTTP writer */
+export const HTTP_WRITERS: readonly RequestHeaders[] = [
+  { ...TEXT, 'idempotency-key': 'note-1' },
+  { ...TEXT, 'producer-id': 'notes', 'producer-epoch': 1, 'producer-seq': 0 }
+]
+
+/** Returns an HTTP client that logs in as the user `admin`. */
+export function adminAt (port: number): HttpClient {
+  return new HttpClient(async () => connect(port, '127.0.0.1'), async () => basic('admin', PASSWORD))
+}
 
 export interface Operator {
   readonly client: Client
   /** a connection to each broker, of a user who is an operator */
   readonly brokers: readonly RawClient[]
+  readonly http: HttpClient
 }
 
 /** Creates the stream that the features use. */
@@ -22,7 +37,7 @@ export async function createJobs (client: Client): Promise<void> {
   }
 }
 
-export const LEVEL_2: Readonly<Record<string, (operator: Operator) => Promise<unknown>>> = {
+export const FEATURES: Readonly<Record<string, (operator: Operator) => Promise<unknown>>> = {
   async 'an id' ({ client }) {
     const jobs = await client.openStream('jobs')
     await jobs.append({ value: '3' }, { id: 'job-3' })
@@ -53,7 +68,29 @@ export const LEVEL_2: Readonly<Record<string, (operator: Operator) => Promise<un
     throwIfFailed(await brokers[0]!.ask('IncrementalAlterConfigs', 1, request))
   },
 
-  'a share group': async ({ brokers }) => await acceptFirstJob(brokers)
+  'a share group': async ({ brokers }) => await acceptFirstJob(brokers),
+
+  async 'indexed headers, in enough segments for a summary' ({ client }) {
+    const events = await client.createStream('events', { ...SMALL, indexedHeaders: ['type', 'customer'] })
+    for (let order = 0; order < 66; order++) {
+      const headers = { type: order % 4 === 0 ? 'Paid' : 'Ordered', customer: `c${order % 5}` }
+      await events.append({ key: `order-${order}`, headers, value: `${order}` })
+      await events.alter({ retention: { bytes: 2 ** 40 + order } }) // This seals the segment.
+    }
+  },
+
+  async 'an erasure by header' ({ client }) {
+    const events = await client.openStream('events')
+    await events.eraseWhere({ headers: { customer: 'c1' } }, { asEvents: true, delayMs: 0 })
+    await events.erasures.gone()
+  },
+
+  async 'a media type, and writers over HTTP' ({ client, http }) {
+    await client.createStream('notes', { ...SMALL, mediaType: 'text/plain' })
+    for (const headers of HTTP_WRITERS) {
+      succeeded(await http.post('stream/notes', 'note', headers))
+    }
+  }
 }
 
 /** Asks all brokers in turn, because one of them coordinates the group, and another one may lead the partition. */

@@ -50,8 +50,6 @@ export interface ClusterContext extends LocalContext {
 
 /** What a command requires of its client. */
 export interface ClientNeeds {
-  /** keep trying for as long as the cluster is unavailable, unless there is a `--timeout` */
-  readonly isPatient?: boolean
   /** transfers much data */
   readonly isBulk?: boolean
   /** should disturb nodes and other programs as little as possible */

@@ -45,11 +45,11 @@ async function execute (
   const { findCluster, findKey, findPeers, inContext } = await import('../api/find-cluster.js')
   const where = await orUsageError(inContext(options, terminal))
   const { peers, keyFile, credential, catalog } = await orUsageError(findCluster(options, terminal))
-  const { isPatient, isBulk, isBackground, withoutKey } = command.needs
+  const { isBulk, isBackground, withoutKey } = command.needs
   if (keyFile == null && withoutKey != null) {
     throw new UsageError(withoutKey)
   }
-  const timeoutMs = options.timeoutMs ?? (isPatient === true ? DELAY_MS_MAX : undefined)
+  const { timeoutMs } = options
   const withClient = async (connecting: Promise<Client>, work: (client: Client) => Promise<void>): Promise<void> => {
     const client = await connecting
     const stopReporting = reportTroubles(client, output)

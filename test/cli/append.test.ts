@@ -50,7 +50,7 @@ describe('catenary append', () => {
 
     expect(await lines()).to.deep.equal(['one', 'three', 'four'])
     expect(code).to.equal(0)
-    expect(stderr).to.match(/^left out the last line of app\.log: .* use --follow\./)
+    expect(stderr).to.match(/^left out the last line of app\.log: .* pass the file on standard input\n/)
   })
 
   describe('takes bytes as they are', () => {
@@ -128,7 +128,7 @@ describe('catenary append', () => {
       const [error, done, next, skip, ...more] = stderr.split('\n')
       expect(error).to.match(/^catenary: TooLarge: Line 3 /)
       expect(done).to.match(/^appended 2 blocks at heights 0 to 1, up to line 2 /).and.contain(await lastToken())
-      expect(next).to.match(/ --follow .* --skip-lines 2$/)
+      expect(next).to.match(/^a pipe can't be read again\. .* --skip-lines 2$/)
       expect(skip).to.match(/ --skip-lines 3$/)
       expect(more).to.deep.equal([''])
 

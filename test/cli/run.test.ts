@@ -74,7 +74,6 @@ describe('the command line', () => {
         [`stream create b${'a'.repeat(52)}`, 'invalid stream name'],
         ['append x --ack some', '--ack: invalid value some'],
         ['append x --linger -1', '--linger: invalid value -1'],
-        ['append x --state s', '--follow'],
         ['read x --from yesterday', '--from: invalid position yesterday'],
         ['read x --tokens --binary', '--tokens'],
         ['grant * read x --until 45', '--until: invalid time 45'],

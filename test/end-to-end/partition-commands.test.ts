@@ -247,24 +247,19 @@ describe('the commands, for a stream with partitions', () => {
     expect(await linesOf('read answers')).to.deep.equal([...'45'])
   })
 
-  it('ship a log file, and follow it while the stream grows', async () => {
+  it('follow a stream while it gets more partitions', async () => {
     await fill('logs')
     const stop = new AbortController()
     const [stdout, stderr] = [new Sink(), new Sink()]
-    await writeFile(join(cluster.dir, 'app.log'), 'a:6\n')
-    const running = [
-      run('follow logs --from 0:1,1:2,2:2', { interrupt: stop.signal, stdout, stderr }),
-      run('append logs --follow app.log --state app.state --key-separator : --key operator.key', {
-        interrupt: stop.signal
-      })
-    ]
+    const following = run('follow logs --from 0:1,1:2,2:2', { interrupt: stop.signal, stdout, stderr })
+    await catenary('append logs --key-separator :', 'a:6\n')
     await eventually('the first line is read', () => stdout.text === '6\n')
     await catenary('stream alter logs --partitions 7')
-    await writeFile(join(cluster.dir, 'app.log'), 'a:7\n', { flag: 'a' })
+    await catenary('append logs --key-separator :', 'a:7\n')
     await eventually('the second line is read', () => stdout.text === '6\n7\n')
     stop.abort(new ClosedError('interrupted'))
 
-    expect((await Promise.all(running)).map(({ code }) => code)).to.deep.equal([0, 0])
+    expect((await following).code).to.equal(0)
     expect(stderr.text).to.contain('to continue, use --from 0:')
   })
 })

@@ -25,7 +25,6 @@ import { formatCount, formatSize } from '../syntax/sizes.js'
 import { ProgressCounter } from '../output/progress-counter.js'
 import { UnfinishedError } from '../output/unfinished-error.js'
 import { UsageError } from '../syntax/usage-error.js'
-import { appendFollowed } from './append-followed.js'
 import { signOption } from '../options/authors.js'
 import { appendWithIds, FIRST_ID_LENGTH_MAX } from './append-with-ids.js'
 import type { AckedFrame, Client, Writer } from '../../api/surface.js'
@@ -39,18 +38,6 @@ export const command = defineCommand('append <stream> [files..]', 'append lines 
     cli
       .positional('stream', { type: 'string', demandOption: true, describe: "the stream's name or id" })
       .positional('files', { type: 'string', array: true, default: [] as string[], describe: 'files to read' })
-      .option(
-        'follow',
-        textOption(
-          'log file to ship as it grows, until Ctrl-C; each line exactly once, also after rotations and restarts'
-        )
-      )
-      .option(
-        'state',
-        textOption(
-          'with --follow: file that stores the position in the log file [default: one in the configuration directory]'
-        )
-      )
       .option('binary', {
         type: 'boolean',
         default: false,
@@ -91,38 +78,15 @@ export const command = defineCommand('append <stream> [files..]', 'append lines 
         ),
         default: '5ms'
       }),
-  // a log is shipped for as long as the machine runs, whether the cluster serves already or not
-  needs: ({ follow }) =>
-    follow == null
-      ? {}
-      : {
-        isPatient: true,
-        withoutKey:
-          '--follow requires a key, by which the stream recognizes lines that are sent again after a crash. Create one: catenary key new'
-      },
   run: given => {
-    const { stream: name, partition, files, follow, state, binary, crlf, skipLines, ack, tokens, proof } = given
+    const { stream: name, partition, files, binary, crlf, skipLines, ack, tokens, proof } = given
     const { keySeparator, header, tombstones, id, sign, compression, linger: lingerMs } = given
     const headers = header.map(parseHeader)
-    const shared = { name, partition, crlf, keySeparator, headers, tombstones, sign, compression, lingerMs }
-    if (id != null && (follow != null || proof != null || compression !== 'none')) {
-      throw new UsageError("--id can't be combined with --follow, --proof or --compression")
+    if (id != null && (proof != null || compression !== 'none')) {
+      throw new UsageError("--id can't be combined with --proof or --compression")
     }
     if (id != null && id.length > FIRST_ID_LENGTH_MAX) {
       throw new UsageError(`--id can have at most ${FIRST_ID_LENGTH_MAX} characters, because line numbers are added`)
-    }
-    if (follow != null) {
-      if (files.length > 0 || binary || skipLines > 0 || tokens || proof != null || ack !== 'quorum') {
-        throw new UsageError(
-          "--follow can't be combined with other files, --binary, --skip-lines, --tokens, --proof or --ack"
-        )
-      }
-      return async ({ client, options: { timeoutMs: deadlineMs }, terminal, output }) => {
-        await appendFollowed(client, { ...shared, follow, state, deadlineMs }, terminal, output)
-      }
-    }
-    if (state != null) {
-      throw new UsageError('--state requires --follow')
     }
     if (proof != null && (ack === 'none' || ack === 'master')) {
       throw new UsageError('--proof requires --ack quorum or all: a majority signs it')
@@ -136,8 +100,10 @@ export const command = defineCommand('append <stream> [files..]', 'append lines 
       )
     }
     return async ({ client, options: { timeoutMs: deadlineMs }, terminal, output }) => {
-      const options = { ...shared, id, files, binary, skip: skipLines, ack, tokens, proof, deadlineMs }
-      await append(client, options, terminal, output)
+      const source = { files, binary, crlf, skip: skipLines }
+      const records = { keySeparator, headers, tombstones, id, sign }
+      const writing = { ack, compression, lingerMs, deadlineMs }
+      await append(client, { name, partition, tokens, proof, ...source, ...records, ...writing }, terminal, output)
     }
   }
 })
@@ -273,7 +239,7 @@ function inputOf (
     interrupt,
     onUnfinished: ({ name }) => {
       output.note(
-        `left out the last line of ${name}: it has no line feed yet, and the file has just been written to. To ship a log as it grows, use --follow. To append the line as it is, pass the file on standard input`
+        `left out the last line of ${name}: it has no line feed yet, and the file has just been written to. To append the line as it is, pass the file on standard input`
       )
     }
   })
@@ -431,7 +397,7 @@ function whatIsLeft (
 function howToContinue (input: BlockInput, skip: number, proof: string | undefined): string {
   const how = input.isRepeatable
     ? 'to continue,'
-    : "a pipe can't be read again (to ship a log file without loss, use --follow <file>). If its program prints the same output again,"
+    : "a pipe can't be read again. If its program prints the same output again,"
 
   return `${how} repeat the command with --skip-lines ${skip}${proof == null ? '' : ' and another file for --proof'}`
 }

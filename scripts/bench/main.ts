@@ -41,7 +41,6 @@ const options = scriptArguments(
         )
       )
       .option('seconds', numberOption({ min: 0.001, max: 100_000 }, `length of a run [default: ${SECONDS}]`))
-      .option('minutes', numberOption({ min: 0.001, max: 100_000 }, 'length of the cases that are about time'))
       .option('peers', { type: 'boolean', default: true, describe: 'measure the peers that are installed, too' })
       .option('scraped', {
         type: 'boolean',
@@ -62,7 +61,7 @@ if (unknown.length > 0) {
   process.exit(2)
 }
 
-const { quick, json, minutes } = options
+const { quick, json } = options
 const runs = options.runs ?? (quick ? QUICK_RUNS : RUNS)
 const seconds = options.seconds ?? (quick ? QUICK_SECONDS : SECONDS)
 const cases = CASES.filter(({ name, onlyByName }) => names.length > 0 ? names.includes(name) : onlyByName !== true)
@@ -115,7 +114,7 @@ async function measure (): Promise<void> {
     }
     const caseMs = performance.now()
     try {
-      await some.run({ quick, isNamed: names.length > 0, runs, seconds, minutes, report, fleet })
+      await some.run({ quick, isNamed: names.length > 0, runs, seconds, report, fleet })
     } catch (err) {
       report.fail(`${some.name} broke off: ${(err as Error).stack ?? String(err)}`)
       await fleet.stop()

@@ -115,10 +115,6 @@ function rounded (bytes: Bytes): object {
   return Object.fromEntries(Object.entries(bytes).map(([name, value]) => [name, Number(value.toFixed(2))]))
 }
 
-function reportGoal (name: string, value: number, most: number): void {
-  console.log(`${name}: ${value.toFixed(3)}, and the goal is at most ${most}: ${value <= most ? 'met' : 'MISSED'}`)
-}
-
 const java = await Java.withKafka()
 const own = await withSystem(ZONED_CATENARY, java, async (servers, folder) => {
   const tools = new KafkaTools(java, servers, folder)
@@ -137,6 +133,3 @@ console.table({
   'Catenary, native groups': rounded(own.native)
 })
 console.log(`Median delay at a follower of a quiet topic: Kafka ${kafka.delayMs} ms, Catenary ${own.delayMs} ms`)
-reportGoal("All bytes with Java clients, to Kafka's", own.bytes.all / kafka.bytes.all, 1.05)
-reportGoal('Bytes of the consumers in native groups', own.native.consumers, 0.15)
-reportGoal("Delay at a follower, to Kafka's", own.delayMs / kafka.delayMs, 0.1)

@@ -37,22 +37,6 @@ describe('bench report', () => {
     expect(row!.cpu).to.equal(5)
   })
 
-  it('judges a figure by goals for its value, its CPU time and its ratio to others', () => {
-    const [own, ...others] = figures
-    const goals = [
-      { atLeast: 4, of: { subject: 'a peer' } },
-      { atLeast: 201 },
-      { atMost: 5, isForCpu: true },
-      { atMost: 1, of: { setting: '2 copies' } }
-    ]
-
-    expect(toRows([{ ...own!, goals }, ...others])[0]!.goals).to.deep.equal([
-      { value: 4, isReached: true, wanted: 'at least 4 times a peer' },
-      { value: 200, isReached: false, wanted: 'at least 201' },
-      { value: 5, isReached: true, wanted: 'CPU at most 5' }
-    ])
-  })
-
   it('prints lines of JSON, or a table for each case', () => {
     const json: string[] = []
     const text: string[] = []
@@ -82,7 +66,7 @@ describe('bench report', () => {
     report.add(...figures)
 
     expect(report.markdown()).to.contain('## append\n\n| setting | subject |').and.to.contain(
-      '| 3 copies | a peer | records/s | 50 |  | 1 | 0.25 |  |  |  |'
+      '| 3 copies | a peer | records/s | 50 |  | 1 | 0.25 |  |  |'
     )
   })
 

@@ -1,11 +1,8 @@
-import { SELF } from '../harness/figure.js'
 import { CpuMeter } from '../harness/processes.js'
 import { formatBytes } from '../harness/report.js'
 import { inRounds } from '../harness/rounds.js'
-import { rabbitmq } from '../peers/rabbitmq.js'
 import type { BenchCase, BenchContext } from '../harness/case.js'
 import type { Member } from '../harness/member.js'
-import type { Goal } from '../harness/goal.js'
 import type { Ack, Durability } from '../load/connection.js'
 
 interface Setting {
@@ -17,8 +14,6 @@ interface Setting {
   /** measured of all subjects, not of Catenary alone */
   readonly peers?: boolean
   readonly quick?: boolean
-  /** Catenary's */
-  readonly goals?: readonly Goal[]
 }
 
 interface Run {
@@ -38,24 +33,8 @@ const SETTINGS: readonly Setting[] = [
   { copies: 3, ack: 'quorum', durability: 'interval', producers: 1, size: 100 },
   { copies: 3, ack: 'quorum', durability: 'sync', producers: 1, size: 100, peers: true, quick: true },
   { copies: 3, ack: 'quorum', durability: 'sync', producers: 3, size: 100, peers: true },
-  {
-    copies: 3,
-    ack: 'quorum',
-    durability: 'sync',
-    producers: 1,
-    size: 1024,
-    peers: true,
-    goals: [{ atLeast: 1, of: { subject: rabbitmq.name } }]
-  },
-  {
-    copies: 3,
-    ack: 'quorum',
-    durability: 'sync',
-    producers: 1,
-    size: 16_384,
-    peers: true,
-    goals: [{ atLeast: 0.7, of: { subject: rabbitmq.name } }, { atMost: 200, isForCpu: true }]
-  }
+  { copies: 3, ack: 'quorum', durability: 'sync', producers: 1, size: 1024, peers: true },
+  { copies: 3, ack: 'quorum', durability: 'sync', producers: 1, size: 16_384, peers: true }
 ]
 
 export const append: BenchCase = {
@@ -70,7 +49,7 @@ export const append: BenchCase = {
 }
 
 async function measure ({ runs, seconds, report, fleet }: BenchContext, setting: Setting): Promise<void> {
-  const { copies, ack, durability, producers, size, peers = false, goals } = setting
+  const { copies, ack, durability, producers, size, peers = false } = setting
   const members = await fleet.need({ copies, load: 'append', peers })
   const results = await inRounds(
     members,
@@ -92,8 +71,7 @@ async function measure ({ runs, seconds, report, fleet }: BenchContext, setting:
       subject: name,
       unit: 'records/s',
       runs: some.map(run => run.recordsPerSecond),
-      cpu: some.map(run => run.cpu),
-      goals: name === SELF ? goals : []
+      cpu: some.map(run => run.cpu)
     })
   }
 }

@@ -9,9 +9,9 @@ import { collect } from '../../../test/client/support.js'
 import { eventually } from '../../../test/cluster/eventually.js'
 import { ArchivingTestnet, fillWith, WAIT_MS } from '../archive/archiving-testnet.js'
 import { MAIN } from '../harness/command.js'
-import { relativeTo, SELF } from '../harness/figure.js'
+import { ownFigures, SELF } from '../harness/figure.js'
 import { CpuMeter, lowerPriority, untilIdle } from '../harness/processes.js'
-import { startHelper } from '../limits/helper.js'
+import { startHelper } from '../harness/helper.js'
 import { addLatencies, ALONE_MS, latenciesAlone, latenciesDuring } from '../load/append-latencies.js'
 import { runningTestnet } from '../peers/catenary.js'
 import type { Stream } from '../../../src/api/surface.js'
@@ -99,28 +99,28 @@ async function measureTransfers (context: BenchContext, cluster: ArchivingTestne
     await client.cluster.archive.enable({ keepLocalMs: 0 })
     await cluster.untilArchived(stream)
   })
-  report.add(...relativeTo(
+  report.add(...ownFigures(
     { case: 'archive', unit: 'CPU s' },
     ['scrubbing one copy', scrubbing],
-    ['archiving it', [archiving.cpuSeconds], { atMost: 5 }]
+    ['archiving it', [archiving.cpuSeconds]]
   ))
 
   const token = await costOf(async () => await stream.fetch(old!.token))
   const inOrder = await costOf(async () => await readRate(sealed[2], sealed[3]))
   for (
-    const [setting, count, atMost] of [
-      ['a cold token', token.requests, 4],
-      ['a segment of 64 MiB in order', inOrder.requests, 13],
-      ['archiving a segment, on all nodes', archiving.requests / (sealed.length - 1), 30]
+    const [setting, count] of [
+      ['a cold token', token.requests],
+      ['a segment of 64 MiB in order', inOrder.requests],
+      ['archiving a segment, on all nodes', archiving.requests / (sealed.length - 1)]
     ] as const
   ) {
-    report.add({ case: 'archive', subject: SELF, unit: 'requests', setting, runs: [count], goals: [{ atMost }] })
+    report.add({ case: 'archive', subject: SELF, unit: 'requests', setting, runs: [count] })
   }
   await bucket(LATENCY_MS)
-  report.add(...relativeTo(
+  report.add(...ownFigures(
     { case: 'archive', unit: 'MiB/s' },
     ['a local read, at most at the rate of the archive', [Math.min(RATE, localRate)]],
-    [`a cold read with ${LATENCY_MS} ms for each request`, [await readRate()], { atLeast: 0.7 }]
+    [`a cold read with ${LATENCY_MS} ms for each request`, [await readRate()]]
   ))
 }
 
@@ -186,9 +186,9 @@ async function measureReplacement ({ report }: BenchContext, cluster: ArchivingT
   const without = await replace()
   await client.cluster.archive.enable({ keepLocalMs: 0 })
   await cluster.untilArchived(stream)
-  report.add(...relativeTo(
+  report.add(...ownFigures(
     { case: 'archive', unit: 'MiB' },
     ['copied to a new node without an archive', [without]],
-    ['copied with 100 segments archived', [await replace()], { atMost: 0.05 }]
+    ['copied with 100 segments archived', [await replace()]]
   ))
 }

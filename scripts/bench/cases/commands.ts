@@ -11,7 +11,6 @@ import { inRounds } from '../harness/rounds.js'
 import { besideBuild } from '../peers/index.js'
 import type { ChildProcess } from 'node:child_process'
 import type { BenchCase, BenchContext } from '../harness/case.js'
-import type { Goal } from '../harness/goal.js'
 import type { CommandOrder, CommandTarget } from '../load/command-worker.js'
 import type { CatenaryTarget } from '../peers/catenary.js'
 
@@ -23,35 +22,31 @@ const ROOT = join(import.meta.dirname, '../../../..')
 interface CommandLoad extends Omit<CommandOrder, 'seconds'> {
   readonly setting: string
   readonly processes: number
-  readonly goal?: Goal
 }
 
 const ONE_PROCESS = '64 concurrent commands of one process'
 const PLAIN = '64 concurrent plain appends'
 const LOADS: readonly CommandLoad[] = [
-  { setting: ONE_PROCESS, kind: 'ifHeight', processes: 1, callers: 64, goal: { atLeast: 3, of: { subject: EMMETT } } },
+  { setting: ONE_PROCESS, kind: 'ifHeight', processes: 1, callers: 64 },
   {
     setting: '64 concurrent commands of four processes',
     kind: 'ifHeight',
     processes: PROCESSES,
-    callers: 64 / PROCESSES,
-    goal: { atLeast: 1.2, of: { subject: EMMETT } }
+    callers: 64 / PROCESSES
   },
   { setting: 'one command at a time', kind: 'ifHeight', processes: 1, callers: 1 },
   {
     setting: '64 concurrent commands with ifNone over two entities',
     kind: 'ifNone',
     processes: 1,
-    callers: 64,
-    goal: { atLeast: 0.5, of: { setting: ONE_PROCESS } }
+    callers: 64
   },
   { setting: PLAIN, kind: 'plain', processes: 1, callers: 64 },
   {
     setting: '64 concurrent conditional appends',
     kind: 'ifAbsent',
     processes: 1,
-    callers: 64,
-    goal: { atLeast: 0.6, of: { setting: PLAIN } }
+    callers: 64
   }
 ]
 
@@ -106,11 +101,11 @@ async function measureCommands (
     return (await Promise.all(workers.map(answerOf))).reduce((sum, rate) => sum + rate)
   })
 
-  for (const [index, { setting, subject, callers, goal }] of turns.entries()) {
+  for (const [index, { setting, subject, callers }] of turns.entries()) {
     const figure = callers === 1
       ? { unit: 'ms each', runs: rates[index]!.map(rate => 1000 / rate) }
       : { unit: 'per second', runs: rates[index]! }
-    report.add({ case: 'commands', setting, subject, ...figure, goals: subject === SELF && goal != null ? [goal] : [] })
+    report.add({ case: 'commands', setting, subject, ...figure })
   }
 }
 

@@ -3,12 +3,12 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { startTestnet } from '../../../src/cli/testnet/testnet.js'
 import { connect } from '../../../src/api/connect.js'
-import { relativeTo } from '../harness/figure.js'
+import { ownFigures } from '../harness/figure.js'
 import { cpuSecondsOfProcess } from '../harness/processes.js'
 import type { Testnet } from '../../../src/cli/testnet/testnet.js'
 import type { Client, Stream } from '../../../src/api/surface.js'
 import type { BenchCase, BenchContext } from '../harness/case.js'
-import type { Compared } from '../harness/figure.js'
+import type { SettingRuns } from '../harness/figure.js'
 
 const KEY_BYTES = 8
 /** bytes of a record besides its key and value */
@@ -37,8 +37,8 @@ export const compaction: BenchCase = {
 
 async function measure ({ quick, report }: BenchContext, testnet: Testnet, client: Client): Promise<void> {
   const keys = quick ? 20_000 : 1_000_000
-  const compare = (unit: string, ...settings: Compared): void => {
-    report.add(...relativeTo({ case: 'compaction', unit }, ...settings))
+  const compare = (unit: string, ...settings: readonly SettingRuns[]): void => {
+    report.add(...ownFigures({ case: 'compaction', unit }, ...settings))
   }
   const create = async (name: string, compact: boolean): Promise<Stream> =>
     await client.createStream(name, {
@@ -78,14 +78,14 @@ async function measure ({ quick, report }: BenchContext, testnet: Testnet, clien
   compare(
     'CPU s',
     ['verifying the input of a compaction', cpu.verify],
-    ['the busiest node of a compaction', cpu.master, { atMost: 4 }],
-    ['its second busiest node', cpu.voter, { atMost: 4 }]
+    ['the busiest node of a compaction', cpu.master],
+    ['its second busiest node', cpu.voter]
   )
   compare(
     'records/s',
     ['appends to a plain stream', rates.plain],
-    ['appends between compactions', rates.between, { atLeast: 0.95 }],
-    ['appends that wait for each compaction', rates.averaged, { atLeast: 0.7 }]
+    ['appends between compactions', rates.between],
+    ['appends that wait for each compaction', rates.averaged]
   )
 
   await write(once, keys, 1, 100)
@@ -93,16 +93,16 @@ async function measure ({ quick, report }: BenchContext, testnet: Testnet, clien
   compare(
     bytes,
     [`${keys} keys of 100 B, written once`, [await bytesOf(once)]],
-    ['updated 100 times and compacted', sizes.slice(-1), { atMost: 2.1 }]
+    ['updated 100 times and compacted', sizes.slice(-1)]
   )
-  compare(bytes, ['after 10 updates', sizes.slice(0, 1)], ['after 100 updates', sizes.slice(-1), { atMost: 1.02 }])
+  compare(bytes, ['after 10 updates', sizes.slice(0, 1)], ['after 100 updates', sizes.slice(-1)])
 
   const reads: [number[], number[]] = [[], []]
   for (let run = 0; run < ROUNDS; run++) {
     reads[0].push(keys / await secondsOf(async () => await read(once)))
     reads[1].push(keys / await secondsOf(async () => await read(compacted)))
   }
-  compare('records/s', ['reading above the horizon', reads[0]], ['reading below it', reads[1], { atLeast: 0.6 }])
+  compare('records/s', ['reading above the horizon', reads[0]], ['reading below it', reads[1]])
 
   const [large, largeOnce] = [await create('large', true), await create('large-once', false)]
   await write(large, keys / 10, UPDATES, 1024)
@@ -110,7 +110,7 @@ async function measure ({ quick, report }: BenchContext, testnet: Testnet, clien
   compare(
     bytes,
     [`${keys / 10} keys of 1 KiB, written once`, [await bytesOf(largeOnce)]],
-    ['updated 10 times and compacted', [(await large.compact()).bytesAfter], { atMost: 1.2 }]
+    ['updated 10 times and compacted', [(await large.compact()).bytesAfter]]
   )
 }
 

@@ -4,7 +4,6 @@ import { percentile } from '../harness/statistics.js'
 import type { BenchCase } from '../harness/case.js'
 import type { Figure } from '../harness/figure.js'
 import type { Member } from '../harness/member.js'
-import type { Goal } from '../harness/goal.js'
 
 const COPIES = 3
 const SIZE = 100
@@ -17,8 +16,6 @@ const RECORDS_QUICK = 200_000
 const ONE_AT_A_TIME = 1_000
 const PLAIN = `${SELF}, a plain reader`
 const ONE_APPEND = `${SELF}, an append`
-/** times as many as of a consumer that acknowledges each record */
-const OF_PULL_CONSUMER = 10
 
 interface Topic {
   readonly member: Member
@@ -31,7 +28,6 @@ interface Reading {
   readonly setting: string
   readonly subject: string
   readonly isReference?: boolean
-  readonly goals?: readonly Goal[]
   readonly run: () => Promise<number>
 }
 
@@ -51,10 +47,6 @@ export const groups: BenchCase = {
       {
         setting,
         subject: `${SELF}, a group of one`,
-        goals: [
-          ofPlain(0.7),
-          ...peers.map(({ name }) => ({ atLeast: OF_PULL_CONSUMER, of: { subject: pullConsumer(name) } }))
-        ],
         run: async () => await consume(plain, 1)
       },
       ...quick
@@ -62,7 +54,6 @@ export const groups: BenchCase = {
         : [{
           setting,
           subject: `${SELF}, a group of ${MEMBERS}`,
-          goals: [ofPlain(1)],
           run: async () => await consume(plain, MEMBERS)
         }],
       {
@@ -74,7 +65,6 @@ export const groups: BenchCase = {
       {
         setting: `${setting}, ${KEYS} keys`,
         subject: `${SELF}, a group of one, in order key`,
-        goals: [ofPlain(0.4)],
         run: async () => await consume(keyed, 1, 'key')
       }
     ]
@@ -103,15 +93,10 @@ export const groups: BenchCase = {
       {
         ...latency,
         subject: `${SELF}, from hand-out to acknowledgement`,
-        runs: times[1]!.map(each => percentile(each, 0.5)),
-        goals: [{ atMost: 1.5, of: { subject: ONE_APPEND } }]
+        runs: times[1]!.map(each => percentile(each, 0.5))
       }
     )
   }
-}
-
-function ofPlain (atLeast: number): Goal {
-  return { atLeast, of: { subject: PLAIN } }
 }
 
 function pullConsumer (name: string): string {

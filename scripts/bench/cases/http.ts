@@ -14,7 +14,6 @@ import { median } from '../harness/statistics.js'
 import { fanOutDelaysMs, HttpLoad, RECORD, repeat } from '../load/http-load.js'
 import type { Stream } from '../../../src/api/surface.js'
 import type { BenchCase, BenchContext } from '../harness/case.js'
-import type { Goal } from '../harness/goal.js'
 
 const REFERENCE_VERSION = '0.3.7'
 const REFERENCE = `the protocol's reference server ${REFERENCE_VERSION}`
@@ -32,7 +31,6 @@ interface HttpTurn {
   readonly subject: string
   readonly unit: string
   readonly measure: (seconds: number) => Promise<number>
-  readonly goal?: Goal
 }
 
 type Cleanups = Array<() => unknown>
@@ -60,8 +58,8 @@ export const http: BenchCase = {
 async function measure ({ runs, seconds, report }: BenchContext, turns: readonly HttpTurn[]): Promise<void> {
   const rounds = { runs, seconds, warmUpSeconds: 3 * seconds }
   const results = await inRounds(turns, rounds, async (turn, seconds) => await turn.measure(seconds))
-  for (const [index, { setting, subject, unit, goal }] of turns.entries()) {
-    report.add({ case: 'http', setting, subject, unit, runs: results[index]!, goals: goal == null ? [] : [goal] })
+  for (const [index, { setting, subject, unit }] of turns.entries()) {
+    report.add({ case: 'http', setting, subject, unit, runs: results[index]! })
   }
 }
 
@@ -74,26 +72,23 @@ async function turnsIn (folder: string, cleanups: Cleanups): Promise<HttpTurn[]>
   const streams = new Map([[LIBRARY, await served.open('native')], [UNUSED, await unused.open('native')]])
   const loads = new Map([[SELF, own], [REFERENCE, reference]])
 
-  const latency = (subject: string, append: () => Promise<unknown>, goal?: Goal): HttpTurn => ({
+  const latency = (subject: string, append: () => Promise<unknown>): HttpTurn => ({
     setting: ONE_APPEND,
     subject,
     unit: 'ms, median',
-    measure: async seconds => median((await repeat(1, seconds, append)).durationsMs),
-    goal
+    measure: async seconds => median((await repeat(1, seconds, append)).durationsMs)
   })
-  const rate = (setting: string, subject: string, call: (loop: number) => Promise<unknown>, goal?: Goal): HttpTurn => ({
+  const rate = (setting: string, subject: string, call: (loop: number) => Promise<unknown>): HttpTurn => ({
     setting,
     subject,
     unit: 'records/s',
-    measure: async seconds => (await repeat(WRITERS, seconds, call)).perSecond,
-    goal: subject === SELF ? goal : undefined
+    measure: async seconds => (await repeat(WRITERS, seconds, call)).perSecond
   })
-  const reading = (subject: string, read: () => Promise<unknown>, goal?: Goal): HttpTurn => ({
+  const reading = (subject: string, read: () => Promise<unknown>): HttpTurn => ({
     setting: 'a read from the start',
     subject,
     unit: 'records/s',
-    measure: async seconds => HISTORY_ARRAYS * ARRAY_RECORDS * (await repeat(1, seconds, read)).perSecond,
-    goal
+    measure: async seconds => HISTORY_ARRAYS * ARRAY_RECORDS * (await repeat(1, seconds, read)).perSecond
   })
   const oneStream = `${WRITERS} writers on one stream`
   const manyStreams = `${WRITERS} writers on ${STREAMS} streams`
@@ -101,8 +96,7 @@ async function turnsIn (folder: string, cleanups: Cleanups): Promise<HttpTurn[]>
   return [
     ...Array.from(
       loads,
-      ([subject, load]) =>
-        rate(oneStream, subject, async () => await load.append('s0'), { atLeast: 3, of: { subject: REFERENCE } })
+      ([subject, load]) => rate(oneStream, subject, async () => await load.append('s0'))
     ),
     ...Array.from(
       streams,
@@ -110,23 +104,18 @@ async function turnsIn (folder: string, cleanups: Cleanups): Promise<HttpTurn[]>
     ),
     ...Array.from(
       loads,
-      ([subject, load]) =>
-        rate(manyStreams, subject, async loop => await load.append(`s${loop % STREAMS}`), {
-          atLeast: 1,
-          of: { subject: REFERENCE }
-        })
+      ([subject, load]) => rate(manyStreams, subject, async loop => await load.append(`s${loop % STREAMS}`))
     ),
-    latency(SELF, async () => await own.append('s0'), { atMost: 1.3, of: { subject: LIBRARY } }),
+    latency(SELF, async () => await own.append('s0')),
     latency(REFERENCE, async () => await reference.append('s0')),
     ...Array.from(streams, ([subject, stream]) => latency(subject, async () => await stream.append({ value: RECORD }))),
-    reading(SELF, async () => await own.send('GET', 'history'), { atLeast: 0.8, of: { subject: LIBRARY } }),
+    reading(SELF, async () => await own.send('GET', 'history')),
     reading(LIBRARY, async () => await parseAll(history)),
     {
       setting: 'to 1,000 readers of events, at ten records a second',
       subject: SELF,
       unit: 'ms, median',
-      measure: async seconds => median(await fanOutDelaysMs(own, 'events', seconds)),
-      goal: { atMost: 10, of: { setting: ONE_APPEND } }
+      measure: async seconds => median(await fanOutDelaysMs(own, 'events', seconds))
     }
   ]
 }

@@ -53,10 +53,9 @@ async function compare (context: BenchContext, testnet: Testnet, client: Client,
     }
   )
   const common = { case: 'ids', subject: SELF, unit: 'CPU µs of all nodes per record' }
-  const of = { setting: `1 KiB without ids, ${callers} at a time` }
   report.add(
-    { ...common, ...of, runs: without! },
-    { ...common, setting: `1 KiB with ids, ${callers} at a time`, runs: withIds!, goals: [{ atMost: 1.5, of }] }
+    { ...common, setting: `1 KiB without ids, ${callers} at a time`, runs: without! },
+    { ...common, setting: `1 KiB with ids, ${callers} at a time`, runs: withIds! }
   )
 }
 

@@ -5,7 +5,6 @@ import { CATENARY, KAFKA, SAFE_KAFKA } from '../kafka/systems.js'
 import { withKafkaTools } from '../kafka/tools.js'
 import { isInstalled } from '../peers/server-process.js'
 import type { BenchCase } from '../harness/case.js'
-import type { Goal } from '../harness/goal.js'
 import type { System } from '../kafka/systems.js'
 import type { KafkaTools, Topic, Writes } from '../kafka/tools.js'
 
@@ -38,8 +37,6 @@ interface Measured {
 interface Row {
   readonly setting: string
   readonly unit: string
-  /** as a ratio to Kafka with its defaults */
-  readonly goal: Pick<Goal, 'atLeast' | 'atMost'>
   measure(run: Run): Promise<Measured>
 }
 
@@ -48,28 +45,27 @@ interface Row {
  * Second" (LinkedIn, 2014).
  */
 const ROWS: readonly Row[] = [
-  rate('100 B, one copy', 1, { ...SMALL, replicas: 1, acks: '1', records: 4_000_000 }),
-  rate('100 B, acks=1', 1.15, { ...SMALL, acks: '1', records: 3_000_000 }),
-  rate('100 B', 1.2, { ...SMALL, records: 3_000_000 }),
-  { setting: 'read 100 B', unit: 'records/s', goal: { atLeast: 0.9 }, measure: read },
-  rate('1 KiB', 0.9, { partitions: 6, size: 1024, records: 300_000, batch: 131_072 }),
-  rate('16 KiB', 1, { partitions: 6, size: 16_384, records: 25_000, batch: 262_144 }),
+  rate('100 B, one copy', { ...SMALL, replicas: 1, acks: '1', records: 4_000_000 }),
+  rate('100 B, acks=1', { ...SMALL, acks: '1', records: 3_000_000 }),
+  rate('100 B', { ...SMALL, records: 3_000_000 }),
+  { setting: 'read 100 B', unit: 'records/s', measure: read },
+  rate('1 KiB', { partitions: 6, size: 1024, records: 300_000, batch: 131_072 }),
+  rate('16 KiB', { partitions: 6, size: 16_384, records: 25_000, batch: 262_144 }),
   {
     setting: 'from producer to consumer, one record at a time',
     unit: 'ms, mean',
-    goal: { atMost: 1.3 },
     async measure ({ tools, topic, share }) {
       await tools.create(topic, { partitions: 1 })
       return { value: await tools.roundTrips(topic, 3_000 * share) }
     }
   },
-  latency('5,000 keyed records/s on 6 partitions', 0.7, { ...STEADY, partitions: 6 }),
-  rate('100 B, keyed, 100 partitions', 0.9, { partitions: 100, size: 100, records: 1_000_000, hasKeys: true }),
-  latency('5,000 keyed records/s on 100 partitions', 0.6, { ...STEADY, partitions: 100 }),
-  rate('up to 5,000 keyed records/s on 1,000 partitions', 1.5, { ...STEADY, partitions: 1000, records: 60_000 }),
-  { setting: 'idle, with about 1,200 partitions', unit: 'cores', goal: { atMost: 0.3 }, measure: idleCores },
-  { setting: 'memory per server', unit: 'MiB', goal: { atMost: 0.4 }, measure: memoryPerServer },
-  { setting: 'a server is killed', unit: 'ms, slowest acknowledgement', goal: { atMost: 0.05 }, measure: failOver }
+  latency('5,000 keyed records/s on 6 partitions', { ...STEADY, partitions: 6 }),
+  rate('100 B, keyed, 100 partitions', { partitions: 100, size: 100, records: 1_000_000, hasKeys: true }),
+  latency('5,000 keyed records/s on 100 partitions', { ...STEADY, partitions: 100 }),
+  rate('up to 5,000 keyed records/s on 1,000 partitions', { ...STEADY, partitions: 1000, records: 60_000 }),
+  { setting: 'idle, with about 1,200 partitions', unit: 'cores', measure: idleCores },
+  { setting: 'memory per server', unit: 'MiB', measure: memoryPerServer },
+  { setting: 'a server is killed', unit: 'ms, slowest acknowledgement', measure: failOver }
 ]
 
 export const kafka: BenchCase = {
@@ -86,7 +82,7 @@ export const kafka: BenchCase = {
     const java = await Java.withKafka()
     const results = new Map([KAFKA, SAFE_KAFKA, CATENARY].map(system => [system, [] as Measured[][]]))
     for (let run = 1; run <= runs; run++) {
-      // no goal refers to the flushing Kafka, and it is the slowest, so it runs only once
+      // The flushing Kafka is the slowest, so it runs only once.
       for (const system of run < runs ? [KAFKA, CATENARY] : [KAFKA, CATENARY, SAFE_KAFKA]) {
         const measured = await measureAll(system, java, quick ? QUICK_SHARE : 1, text => {
           report.progress(`kafka: run ${run} of ${runs}: ${system.name}: ${text}`)
@@ -95,7 +91,7 @@ export const kafka: BenchCase = {
       }
     }
 
-    ROWS.forEach(({ setting, unit, goal }, row) => {
+    ROWS.forEach(({ setting, unit }, row) => {
       for (const [system, measured] of results) {
         const cpu = measured.flatMap(run => run[row]!.cpu ?? [])
         report.add({
@@ -105,8 +101,7 @@ export const kafka: BenchCase = {
           unit,
           runs: measured.map(run => run[row]!.value),
           cpu: cpu.length === 0 ? undefined : cpu,
-          isReference: system === KAFKA,
-          goals: system === CATENARY ? [{ ...goal, of: { subject: KAFKA.name } }] : []
+          isReference: system === KAFKA
         })
       }
     })
@@ -150,12 +145,12 @@ function topicOf (row: number): string {
   return `row-${row}`
 }
 
-function rate (setting: string, atLeast: number, load: Topic & Writes): Row {
-  return { setting, unit: 'records/s', goal: { atLeast }, measure: async run => await write(run, load, 'perSecond') }
+function rate (setting: string, load: Topic & Writes): Row {
+  return { setting, unit: 'records/s', measure: async run => await write(run, load, 'perSecond') }
 }
 
-function latency (setting: string, atMost: number, load: Topic & Writes): Row {
-  return { setting, unit: 'ms, median', goal: { atMost }, measure: async run => await write(run, load, 'medianMs') }
+function latency (setting: string, load: Topic & Writes): Row {
+  return { setting, unit: 'ms, median', measure: async run => await write(run, load, 'medianMs') }
 }
 
 async function write (

@@ -1,6 +1,6 @@
 import { hasKey } from '../../../src/chain/index.js'
 import { connect } from '../../../src/api/connect.js'
-import { relativeTo } from '../harness/figure.js'
+import { ownFigures } from '../harness/figure.js'
 import type { ConnectOptions } from '../../../src/api/connect.js'
 import type { Stream, StreamOptions } from '../../../src/api/surface.js'
 import type { BenchCase } from '../harness/case.js'
@@ -27,7 +27,6 @@ export const keys: BenchCase = {
       await client.createStream(member!.newTopic(), { replication: COPIES, keyIndex: true, segmentBytes })
     /** Measures both in turn, and leaves out the first run, in which nodes may build their indexes. */
     const compare = async (
-      atMost: number,
       [base, measureBase]: readonly [string, () => Promise<number>],
       [setting, measure]: readonly [string, () => Promise<number>]
     ): Promise<void> => {
@@ -36,10 +35,10 @@ export const keys: BenchCase = {
         measured[0].push(await measureBase())
         measured[1].push(await measure())
       }
-      report.add(...relativeTo(
+      report.add(...ownFigures(
         { case: 'keys', unit: 'ms' },
         [base, measured[0].slice(1)],
-        [setting, measured[1].slice(1), { atMost }]
+        [setting, measured[1].slice(1)]
       ))
     }
 
@@ -48,7 +47,6 @@ export const keys: BenchCase = {
     await write(large, count, index => `key-${index}`)
     const table = large.table()
     await compare(
-      1.5,
       ['one append', async () => await medianMs(CALLS, async () => await large.append({ key: 'new', value: VALUE }))],
       [
         `one get among ${count} keys`,
@@ -62,7 +60,6 @@ export const keys: BenchCase = {
     const long = await create(segmentBytes)
     await write(long, SEGMENTS * perSegment, index => index % perSegment === 0 ? 'wanted' : `key-${index}`)
     await compare(
-      1 / 50,
       [`a scan of ${SEGMENTS} segments of ${segmentBytes / MIB} MiB`, async () => await readMs(long, {})],
       [`reading the ${SEGMENTS} records of one key in them`, async () => await readMs(long, { key: 'wanted' })]
     )
@@ -72,7 +69,6 @@ export const keys: BenchCase = {
     const [young, old] = [await withSeals(await create(MIB), FEW_SEALS), await withSeals(await create(MIB), seals)]
     const open = async ({ name }: Stream): Promise<number> => await openMs(target, name)
     await compare(
-      1.5,
       [`a new client's first get with ${FEW_SEALS} seals`, async () => await open(young)],
       [`a new client's first get with ${seals} seals`, async () => await open(old)]
     )

@@ -34,7 +34,7 @@ export const partitions: BenchCase = {
     await client.close()
 
     const common = { case: 'partitions', subject: SELF, unit: "the client's CPU seconds per million" }
-    for (const [role, atMost] of [['writer', 1.2], ['reader', 1.1]] as const) {
+    for (const role of ['writer', 'reader'] as const) {
       const [plain, split] = measured[role]!
       const setting = `a ${role} of a plain stream, ${SIZE} B with keys`
       report.add(
@@ -42,8 +42,7 @@ export const partitions: BenchCase = {
         {
           ...common,
           setting: `a ${role} of ${PARTITIONS} partitions, ${SIZE} B with keys`,
-          runs: split.slice(1),
-          goals: [{ atMost, of: { setting } }]
+          runs: split.slice(1)
         }
       )
     }

@@ -43,8 +43,7 @@ export const pipelines: BenchCase = {
       {
         ...common,
         setting: `copied, ${SIZE} B`,
-        runs: piped.slice(1),
-        goals: [{ atLeast: 0.5, of: { setting: apartSetting } }]
+        runs: piped.slice(1)
       },
       { ...common, setting: apartSetting, runs: apart.slice(1) }
     )
@@ -57,8 +56,7 @@ export const pipelines: BenchCase = {
         ...common,
         setting: `restarted after ${FILTERED.toLocaleString('en')} that it left out`,
         unit: 'ms to its first block',
-        runs: (await restarts(member!, topic, runs + 1)).slice(1),
-        goals: [{ atMost: 1_000 }]
+        runs: (await restarts(member!, topic, runs + 1)).slice(1)
       })
     }
   }

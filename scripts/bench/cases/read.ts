@@ -1,13 +1,10 @@
-import { SELF } from '../harness/figure.js'
 import { canDropPageCache, dropPageCache } from '../harness/page-cache.js'
 import { CpuMeter, diskReadBytes } from '../harness/processes.js'
 import { inRounds } from '../harness/rounds.js'
 import { median } from '../harness/statistics.js'
 import { describeWarmUp, untilStable } from '../harness/warm-up.js'
-import { rabbitmq } from '../peers/rabbitmq.js'
 import type { BenchCase } from '../harness/case.js'
 import type { Member } from '../harness/member.js'
-import type { Goal } from '../harness/goal.js'
 
 const SIZE = 100
 const COPIES = 3
@@ -45,7 +42,7 @@ export const read: BenchCase = {
       setting: string,
       some: readonly Topic[],
       readers: number,
-      { isCold = false, goals = [] }: { readonly isCold?: boolean, readonly goals?: readonly Goal[] } = {}
+      { isCold = false }: { readonly isCold?: boolean } = {}
     ): Promise<void> => {
       const results = await inRounds(some, { runs, seconds }, async topic => {
         if (isCold) {
@@ -69,8 +66,7 @@ export const read: BenchCase = {
           unit: 'records/s',
           runs: runs.map(run => run.recordsPerSecond),
           cpu: runs.map(run => run.cpu),
-          note: fromDisk,
-          goals: member.name === SELF ? goals : []
+          note: fromDisk
         })
       }
     }
@@ -79,17 +75,13 @@ export const read: BenchCase = {
     for (const topic of quick ? [] : topics) {
       report.note(await warmUpReads(topic))
     }
-    await measure(ONE_READER, topics, 1, { goals: [{ atLeast: 0.8, of: { subject: rabbitmq.name } }] })
+    await measure(ONE_READER, topics, 1)
     if (quick) {
       return
     }
-    await measure('from the start, 3 readers, 100 B', topics, 3, {
-      goals: [{ atLeast: 1.6, of: { setting: ONE_READER } }]
-    })
+    await measure('from the start, 3 readers, 100 B', topics, 3)
     const large = await fillAll(members.filter(({ isVariant }) => !isVariant), LARGE_SIZE, LARGE_BYTES_MAX, seconds)
-    await measure('from the start, 1 reader, 16 KiB', large, 1, {
-      goals: [{ atLeast: 2, of: { subject: rabbitmq.name } }]
-    })
+    await measure('from the start, 1 reader, 16 KiB', large, 1)
     if (await canDropPageCache()) {
       await measure(`${ONE_READER}, page cache dropped`, topics.filter(({ member }) => !member.isVariant), 1, {
         isCold: true

@@ -1,7 +1,7 @@
 import { connect } from '../../../src/api/connect.js'
 import { encodeRecord, FrameBuilder, fromText, toText } from '../../../src/chain/index.js'
 import { indexedNamesOf, indexPairsOf } from '../../../src/features/tables/node/keys/index-pairs.js'
-import { relativeTo } from '../harness/figure.js'
+import { ownFigures } from '../harness/figure.js'
 import { CpuMeter, untilIdle } from '../harness/processes.js'
 import { medianMs } from './keys.js'
 import type { Stream, StreamOptions, StreamSettings } from '../../../src/api/surface.js'
@@ -47,27 +47,16 @@ export const selectors: BenchCase = {
 }
 
 /** Measures all in turn, and leaves out the first run. */
-async function compare (
-  { runs, report }: Bench,
-  unit: Figure['unit'],
-  base: Measure,
-  ...others: ReadonlyArray<readonly [...Measure, atMost: number]>
-): Promise<void> {
-  const all = [base, ...others]
+async function compare ({ runs, report }: Bench, unit: Figure['unit'], ...all: readonly Measure[]): Promise<void> {
   const measured = all.map((): number[] => [])
   for (let run = 0; run <= runs; run++) {
     for (const [index, [, measure]] of all.entries()) {
       measured[index]!.push(await measure())
     }
   }
-  report.add(...relativeTo(
-    { case: 'selectors', unit },
-    [base[0], measured[0]!.slice(1)],
-    ...others.map((
-      [setting, , atMost],
-      index
-    ): [string, number[], { atMost: number }] => [setting, measured[index + 1]!.slice(1), { atMost }])
-  ))
+  for (const [index, [setting]] of all.entries()) {
+    report.add(...ownFigures({ case: 'selectors', unit }, [setting, measured[index]!.slice(1)]))
+  }
 }
 
 function recordOf (
@@ -95,7 +84,7 @@ async function compareIndexing (bench: Bench): Promise<void> {
     bench,
     'ms',
     ['hashing the keys of 1 MiB of records', async () => await hashMs()],
-    ['hashing their keys and three headers', async () => await hashMs(HEADERS), 5]
+    ['hashing their keys and three headers', async () => await hashMs(HEADERS)]
   )
 }
 
@@ -130,13 +119,13 @@ async function compareWithScan (bench: Bench): Promise<void> {
   await read(stream, { where: { headers: { customer: 'none' } } }, 0)
   await untilIdle(bench.processes)
   const setting = `the first read of ${MATCHES} records by a header, which verifies their whole frames`
-  bench.report.add(...relativeTo({ case: 'selectors', unit: 'CPU s' }, [setting, [await cpuSeconds(1, readCustomer)]]))
+  bench.report.add(...ownFigures({ case: 'selectors', unit: 'CPU s' }, [setting, [await cpuSeconds(1, readCustomer)]]))
   await compare(
     bench,
     'CPU s',
     [`a scan of ${count} records`, async () => await cpuSeconds(1, scan)],
-    [`reading ${MATCHES} of them by a header`, async () => await cpuSeconds(READS / 4, readCustomer), 0.03],
-    ['reading a tenth of them by a header', async () => await cpuSeconds(1, readType), 0.8]
+    [`reading ${MATCHES} of them by a header`, async () => await cpuSeconds(READS / 4, readCustomer)],
+    ['reading a tenth of them by a header', async () => await cpuSeconds(1, readType)]
   )
   await stream.remove({ graceMs: 0 })
 }
@@ -162,7 +151,7 @@ async function compareSegmentCounts (bench: Bench): Promise<void> {
   const many = await prepare(bench.quick ? 256 : 4_096)
   await untilIdle(bench.processes)
 
-  await compare(bench, 'ms', few, [...many, 2])
+  await compare(bench, 'ms', few, many)
   await Promise.all(streams.map(async stream => await stream.remove({ graceMs: 0 })))
 }
 

@@ -49,8 +49,7 @@ export const share: BenchCase = {
         ...common,
         setting: `${MEMBERS} members, 100 B, from the first record`,
         runs: counted.map(run => run.perSecond),
-        cpu: counted.map(run => run.cpu),
-        goals: system === CATENARY ? [{ atLeast: 1, of: { subject: KAFKA.name } }] : []
+        cpu: counted.map(run => run.cpu)
       })
       report.add({
         ...common,

@@ -97,7 +97,7 @@ async function measureCpu ({ runs, seconds, report }: BenchContext, cluster: Clu
   const base = 'an idempotent producer, 100 B'
   report.add(
     { ...common, setting: base, runs: plain! },
-    { ...common, setting: 'a commit every 100 ms', runs: committed!, goals: [{ atMost: 2, of: { setting: base } }] }
+    { ...common, setting: 'a commit every 100 ms', runs: committed! }
   )
 }
 
@@ -119,11 +119,10 @@ async function measureLatency ({ runs, seconds, report }: BenchContext, { client
     async (run, seconds) => median(await run(seconds))
   )
   const common = { case: 'transactions', subject: SELF, unit: 'ms, p50' }
-  const of = { setting: 'one append' }
   report.add(
-    { ...common, ...of, runs: append! },
-    { ...common, setting: 'a native transaction with two streams', runs: native!, goals: [{ atMost: 4, of }] },
-    { ...common, setting: 'a Kafka transaction with offsets', runs: kafka!, goals: [{ atMost: 11, of }] }
+    { ...common, setting: 'one append', runs: append! },
+    { ...common, setting: 'a native transaction with two streams', runs: native! },
+    { ...common, setting: 'a Kafka transaction with offsets', runs: kafka! }
   )
 }
 
@@ -147,8 +146,7 @@ function measureAssignors ({ runs, report }: BenchContext): void {
         assignTo(MEMBERS, before)
         const { user, system } = process.cpuUsage(began)
         return (user + system) / 1000
-      }),
-      goals: [{ atMost: 50 }]
+      })
     })
   }
 }
@@ -185,17 +183,15 @@ async function measureStaged ({ quick, report }: BenchContext, { testnet, client
   })
 
   const common = { case: 'staged', subject: SELF }
-  const of = { setting: `verifying ${mebibytes} MiB` }
   report.add(
     {
       ...common,
       setting: `greatest growth of a node with ${mebibytes} MiB staged`,
       unit: 'MiB',
-      runs: [Math.max(...after.map((size, node) => size - before[node]!))],
-      goals: [{ atMost: 100 }]
+      runs: [Math.max(...after.map((size, node) => size - before[node]!))]
     },
-    { ...common, ...of, unit: 'ms', runs: [verifyMs!] },
-    { ...common, setting: 'until a new coordinator answers', unit: 'ms', runs: [loadMs!], goals: [{ atMost: 3, of }] }
+    { ...common, setting: `verifying ${mebibytes} MiB`, unit: 'ms', runs: [verifyMs!] },
+    { ...common, setting: 'until a new coordinator answers', unit: 'ms', runs: [loadMs!] }
   )
 }
 

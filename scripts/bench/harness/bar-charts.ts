@@ -1,8 +1,8 @@
 /** Draws the benchmark's comparisons as bar charts. */
 import { SELF } from './figure.js'
-import type { Measured } from './goal.js'
+import type { Row } from './figure.js'
 
-type Result = Pick<Measured, 'case' | 'setting' | 'subject' | 'unit' | 'median'>
+type Result = Pick<Row, 'case' | 'setting' | 'subject' | 'unit' | 'median'>
 
 interface BarChart {
   readonly title: string
@@ -15,8 +15,7 @@ const BAR_CHARTS: Readonly<Record<string, BarChart>> = {
   'kafka-rates.svg': { title: 'Records per second: longer is better', cases: ['kafka'], unit: RATE },
   'kafka-latencies.svg': { title: 'Milliseconds: shorter is better', cases: ['kafka'], unit: /^ms/ },
   'commands.svg': { title: 'Commands per second: longer is better', cases: ['commands'], unit: RATE },
-  'peers-rates.svg': { title: 'Records per second: longer is better', cases: ['append', 'read'], unit: RATE },
-  'peers-latencies.svg': { title: 'Median in ms: shorter is better', cases: ['latency', 'end-to-end'], unit: /p50/ }
+  'peers-rates.svg': { title: 'Records per second: longer is better', cases: ['append', 'read'], unit: RATE }
 }
 
 /** in pixels */

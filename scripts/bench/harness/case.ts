@@ -20,8 +20,6 @@ export interface BenchContext {
   readonly runs: number
   /** length of one run in seconds */
   readonly seconds: number
-  /** length of the cases that are about time, if it was asked for */
-  readonly minutes: number | undefined
   readonly report: Report
   /** Catenary and its peers, as running clusters */
   readonly fleet: Fleet

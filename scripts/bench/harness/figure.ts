@@ -1,7 +1,6 @@
 /** One measured quantity, with all of its runs. */
-import { judge } from './goal.js'
 import { median, summarize } from './statistics.js'
-import type { Goal, Measured, Verdict } from './goal.js'
+import type { Summary } from './statistics.js'
 
 export interface Figure {
   /** the case's name, as it is given on the command line */
@@ -20,13 +19,12 @@ export interface Figure {
   readonly isReference?: boolean
   /** what a reader has to know of it */
   readonly note?: string
-  /** what it should be */
-  readonly goals?: readonly Goal[]
 }
 
 /** A figure as it is printed and written. */
-export interface Row extends Measured {
-  readonly runs: readonly number[]
+export interface Row extends Summary, Pick<Figure, 'case' | 'setting' | 'subject' | 'unit' | 'runs'> {
+  /** what all processes took together, in CPU seconds per million records: the sum of the medians */
+  readonly cpu: number | undefined
   /**
    * this median divided by the reference's of the same setting and unit; undefined if there is none, or nothing else
    */
@@ -34,8 +32,6 @@ export interface Row extends Measured {
   /** medians of the runs, by process, in CPU seconds per million records */
   readonly cpuSecondsPerMillion: Readonly<Record<string, number>> | undefined
   readonly note: string | undefined
-  /** how it compares with its goals, as far as that is known */
-  readonly goals: readonly Verdict[]
 }
 
 /** the subject that others are compared with, unless a figure is marked as the reference */
@@ -44,7 +40,7 @@ export const SELF = 'Catenary'
 export const BUILD_BEFORE = 'the build before'
 
 export function toRows (figures: readonly Figure[]): Row[] {
-  const rows = figures.map((figure): Omit<Row, 'goals'> => {
+  return figures.map((figure): Row => {
     const { setting, subject, unit, runs, cpu, note } = figure
     const alike = figures.filter(other =>
       other.case === figure.case && other.setting === setting && other.unit === unit
@@ -68,11 +64,6 @@ export function toRows (figures: readonly Figure[]): Row[] {
       note
     }
   })
-
-  return rows.map((row, index) => ({
-    ...row,
-    goals: (figures[index]!.goals ?? []).flatMap(goal => judge(row, goal, rows) ?? [])
-  }))
 }
 
 function medianByName (runs: ReadonlyArray<ReadonlyMap<string, number>>): Record<string, number> {
@@ -81,21 +72,9 @@ function medianByName (runs: ReadonlyArray<ReadonlyMap<string, number>>): Record
   return Object.fromEntries([...names].map(name => [name, median(runs.map(run => run.get(name) ?? 0))]))
 }
 
-type Setting = readonly [setting: string, runs: readonly number[]]
-
-/** A base setting, and others whose goals are multiples of it. */
-export type Compared = [base: Setting, ...others: Array<[...Setting, { atMost: number } | { atLeast: number }]>]
+export type SettingRuns = readonly [setting: string, runs: readonly number[]]
 
 /** Returns Catenary's figures of these settings. */
-export function relativeTo (common: Pick<Figure, 'case' | 'unit'>, ...[[base, runs], ...others]: Compared): Figure[] {
-  return [
-    { ...common, subject: SELF, setting: base, runs },
-    ...others.map(([setting, runs, goal]) => ({
-      ...common,
-      subject: SELF,
-      setting,
-      runs,
-      goals: [{ ...goal, of: { setting: base } }]
-    }))
-  ]
+export function ownFigures (common: Pick<Figure, 'case' | 'unit'>, ...settings: readonly SettingRuns[]): Figure[] {
+  return settings.map(([setting, runs]) => ({ ...common, subject: SELF, setting, runs }))
 }

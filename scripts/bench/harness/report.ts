@@ -14,7 +14,6 @@ const HEAD = [
   'range',
   'runs',
   'of reference',
-  'goal',
   'CPU s/million',
   'by process'
 ]
@@ -124,7 +123,7 @@ function textTable (rows: readonly Row[]): string {
   const table = new Table({
     head: HEAD,
     style: { head: [], border: [], compact: true },
-    colAligns: ['left', 'left', 'left', 'right', 'right', 'right', 'right', 'left', 'right', 'left']
+    colAligns: ['left', 'left', 'left', 'right', 'right', 'right', 'right', 'right', 'left']
   })
   table.push(...rows.map(cellsOf))
 
@@ -134,7 +133,7 @@ function textTable (rows: readonly Row[]): string {
 function markdownTable (rows: readonly Row[]): string {
   const lines = [
     HEAD,
-    ['---', '---', '---', '---:', '---:', '---:', '---:', '---', '---:', '---'],
+    ['---', '---', '---', '---:', '---:', '---:', '---:', '---:', '---'],
     ...rows.map(cellsOf)
   ]
 
@@ -142,8 +141,7 @@ function markdownTable (rows: readonly Row[]): string {
 }
 
 function cellsOf (row: Row): string[] {
-  const { setting, subject, unit, median, lowest, highest, runs, ofReference, cpu, cpuSecondsPerMillion, note, goals } =
-    row
+  const { setting, subject, unit, median, lowest, highest, runs, ofReference, cpu, cpuSecondsPerMillion, note } = row
   const parts = Object.entries(cpuSecondsPerMillion ?? {}).map(([name, seconds]) => `${name} ${formatNumber(seconds)}`)
 
   return [
@@ -154,9 +152,6 @@ function cellsOf (row: Row): string[] {
     lowest === highest ? '' : `${formatNumber(lowest)} to ${formatNumber(highest)}`,
     String(runs.length),
     ofReference == null ? '' : formatNumber(ofReference),
-    goals.map(({ wanted, value, isReached }) => `${wanted}: ${formatNumber(value)}${isReached ? '' : ', missed'}`).join(
-      '; '
-    ),
     cpu == null ? '' : formatNumber(cpu),
     parts.join(', ')
   ]

@@ -12,10 +12,6 @@ const SECONDS = 2
 const STABLE_ROUNDS = 2
 const LESS = 0.95
 const ROUNDS_MAX = 15
-/** V8 has compiled most of the code of a single append after this many of them. */
-const SINGLE_APPENDS = 10_000
-/** length of a turn of a system that has had all its single appends */
-const KEEP_WARM_SECONDS = 0.2
 
 export interface WarmUp {
   /** CPU time per MB of each round, in ms */
@@ -55,22 +51,6 @@ export async function warmUp (member: Member): Promise<string> {
   const copies = member.copies === 1 ? '1 copy' : `${member.copies} copies`
 
   return `${member.name}, ${copies}: warmed up for ${result.costs.length * SECONDS} s, ${describeWarmUp(result)}`
-}
-
-/**
- * Appends at least 10,000 records to each system, with one in flight. Bulk writes have too few frames to warm that code
- * up. The systems take turns until all are done, because a system that has been idle is slower at first.
- */
-export async function warmUpSingleAppends (members: readonly Member[], size: number): Promise<void> {
-  const topics = await Promise.all(members.map(async member => await member.makeTopic({ copies: member.copies })))
-  const counts = topics.map(() => 0)
-  while (Math.min(...counts) < SINGLE_APPENDS) {
-    for (const [index, { client, topic }] of topics.entries()) {
-      const seconds = counts[index]! < SINGLE_APPENDS ? SECONDS : KEEP_WARM_SECONDS
-      const times = await client.run('oneInFlight', { topic, size, ack: 'quorum', seconds })
-      counts[index]! += times.length
-    }
-  }
 }
 
 /** Returns the end of a sentence about a warm-up. */

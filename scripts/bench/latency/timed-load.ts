@@ -1,8 +1,8 @@
 /** Writes the records of one row. Each record begins with the time at which it was written. */
 import { setTimeout as delay } from 'node:timers/promises'
 import { percentile } from '../harness/statistics.js'
-import { clockMs } from '../load/clock.js'
-import { ageOf, STAMP_BYTES, stampMsOf } from '../load/paced.js'
+import { clockMs } from './clock.js'
+import { ageOf, STAMP_BYTES, stampMsOf } from './stamps.js'
 import { LATENCY_ROWS, TIMED_RECORD_BYTES } from './rows.js'
 import type { OnRecord, Producer } from '../load/connection.js'
 import type { LatencyRow } from './rows.js'

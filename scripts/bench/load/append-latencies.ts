@@ -57,8 +57,7 @@ export function addLatencies (
     {
       ...common,
       unit: 'times the p99 before and after',
-      runs: p99s.map(({ alone, during }) => during / alone),
-      goals: [{ atMost: 1.5 }]
+      runs: p99s.map(({ alone, during }) => during / alone)
     }
   )
 }

@@ -16,13 +16,6 @@ export interface AppendLoad {
   readonly seconds: number
 }
 
-/** Times without an acknowledgement, in ms. */
-export interface Gaps {
-  /** between the last one of a segment and the first one of the next */
-  readonly atRolls: readonly number[]
-  readonly elsewhere: readonly number[]
-}
-
 /** As many records as there is room for, for some time; until the last is acknowledged. */
 export async function append (connection: Connection, { topic, size, ack, seconds }: AppendLoad): Promise<Throughput> {
   const producer = await connection.producer(topic, { ack })
@@ -30,27 +23,6 @@ export async function append (connection: Connection, { topic, size, ack, second
   await producer.close()
 
   return result
-}
-
-/** As `append`, watching for the moments in which one segment follows on another. */
-export async function rolls (connection: Connection, { topic, size, ack, seconds }: AppendLoad): Promise<Gaps> {
-  const atRolls: number[] = []
-  const elsewhere: number[] = []
-  let last: { readonly atMs: number, readonly segment: string | undefined } | undefined
-  const producer = await connection.producer(topic, {
-    ack,
-    onAck: (_count, segment) => {
-      const atMs = performance.now()
-      if (last != null) {
-        ;(last.segment === segment ? elsewhere : atRolls).push(atMs - last.atMs)
-      }
-      last = { atMs, segment }
-    }
-  })
-  await writeFor(producer, size, seconds)
-  await producer.close()
-
-  return { atRolls, elsewhere }
 }
 
 /** One record at a time, each once the one before is acknowledged; the times in ms. */

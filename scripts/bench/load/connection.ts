@@ -7,10 +7,6 @@ export interface TopicSettings {
   readonly copies: number
   /** of Catenary's streams; the others have what their guarantees say */
   readonly durability?: Durability
-  /** of Catenary's segments @default its default */
-  readonly segmentBytes?: number
-  /** retention of Catenary's stream, in bytes @default everything is kept */
-  readonly keptBytes?: number | undefined
   /**
    * Catenary's stream is one of records, with so many different keys, by chance; 0: without keys @default a stream of
    * bytes
@@ -21,8 +17,8 @@ export interface TopicSettings {
 export interface ProducerOptions {
   /** `master`: one server has taken the record; `quorum`: a majority of its copies has */
   readonly ack: Ack
-  /** called as acknowledgements come, in order, with the number of records and where they went, if that is known */
-  readonly onAck?: (count: number, segment?: string) => void
+  /** called as acknowledgements come, in order, with the number of records */
+  readonly onAck?: (count: number) => void
 }
 
 export interface Producer {
@@ -58,16 +54,8 @@ export interface Connection {
   consume?(topic: string, group: string, order: 'any' | 'key', onRecord: OnRecord): Promise<number>
   /** Takes part in it for so many records, one at a time. Resolves with how long each acknowledgement took, in ms. */
   acknowledge?(topic: string, group: string, records: number): Promise<number[]>
-  /** Takes so many records of it, and does nothing with them. */
-  hold?(topic: string, group: string, records: number): Promise<void>
   /** Copies a topic to another one, each record once. Resolves when the copy is complete. */
   pipe?(from: string, to: string): Promise<void>
-  /** Makes a topic complete: it accepts no more records, and reads that follow it end. */
-  lock?(topic: string): Promise<void>
-  /** All records of a topic, until it is locked. Resolves with their number. */
-  followToEnd?(topic: string, onRecord: OnRecord): Promise<number>
-  /** Publishes a topic in this directory until it is locked. Resolves with the number of entries. */
-  publish?(topic: string, directory: string): Promise<number>
   /** All that is appended after this has resolved. */
   follow(topic: string, onRecord: OnRecord): Promise<Following>
   close(): Promise<void>

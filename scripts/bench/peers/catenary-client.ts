@@ -1,15 +1,11 @@
 import { tuneCollector } from '../../../src/node/start/tune-collector.js'
 import { connect } from '../../../src/api/connect.js'
-import { folder, publish } from '../../../src/features/publish/index.js'
 import type { Stream } from '../../../src/api/surface.js'
 import type { Connection, OnRecord, OpenConnection } from '../load/connection.js'
 import type { CatenaryMode, CatenaryTarget } from './catenary.js'
 
 // as the commands that append and read do, and as docs/reference/performance.md recommends to users of the client
 tuneCollector()
-
-/** a tenth of the default, so that a publisher works during the whole of a short run */
-const CHECKPOINT_EVERY_MS = 1_000
 
 export const open: OpenConnection<CatenaryTarget & CatenaryMode> = async (
   { cluster, peers, wholeFrames }
@@ -19,12 +15,10 @@ export const open: OpenConnection<CatenaryTarget & CatenaryMode> = async (
   const keyed = new Map<string, number>()
 
   return {
-    async create (topic, { copies, durability = 'sync', segmentBytes, keptBytes, keys }) {
+    async create (topic, { copies, durability = 'sync', keys }) {
       await client.createStream(topic, {
         replication: copies,
         durability,
-        segmentBytes,
-        retention: { bytes: keptBytes },
         content: keys == null ? 'bytes' : 'records'
       })
       if (keys != null) {
@@ -37,8 +31,8 @@ export const open: OpenConnection<CatenaryTarget & CatenaryMode> = async (
       const writer = stream.writer({
         ack,
         ...onAck == null ? {} : {
-          onAck: ({ count, segment }) => {
-            onAck(count, segment)
+          onAck: ({ count }) => {
+            onAck(count)
           }
         }
       })
@@ -110,36 +104,10 @@ export const open: OpenConnection<CatenaryTarget & CatenaryMode> = async (
       return times
     },
 
-    async hold (topic, group, records) {
-      const held = (await client.openStream(topic)).group(group)
-      for (let left = records; left > 0;) {
-        left -= (await held.fetch(left)).length
-      }
-    },
-
     async pipe (from, to) {
       const source = await client.openStream(from)
       await source.lock()
       await source.pipe(await client.openStream(to), { name: 'copy' })
-    },
-
-    async lock (topic) {
-      await (await client.openStream(topic)).lock()
-    },
-
-    async followToEnd (topic, onRecord) {
-      return await handOut(await client.openStream(topic), { follow: true }, onRecord)
-    },
-
-    async publish (topic, directory) {
-      const checkpoint = await publish(await client.openStream(topic), {
-        to: folder(directory),
-        origin: `example.com/${topic}`,
-        keyFile: `${directory}.key`,
-        everyMs: CHECKPOINT_EVERY_MS
-      })
-
-      return checkpoint?.size ?? 0
     },
 
     async follow (topic, onRecord) {

@@ -9,7 +9,6 @@ export interface InFlightOptions {
   /** Hands a record to the peer's client, which may keep it. */
   readonly send: (record: Buffer) => void
   readonly onAck?: ((count: number) => void) | undefined
-  readonly close?: () => Promise<void>
 }
 
 /** Limits the unacknowledged records of a peer's client, which has no such limit itself. */
@@ -54,9 +53,7 @@ export class InFlight implements Producer {
     await this.#untilAtMost(0)
   }
 
-  async close (): Promise<void> {
-    await this.#options.close?.()
-  }
+  async close (): Promise<void> {/* The connection owns the client. */}
 
   async #untilAtMost (count: number): Promise<void> {
     if (this.#failure != null) {

@@ -4,11 +4,10 @@ import { pathToFileURL } from 'node:url'
 import { BUILD_BEFORE } from '../harness/figure.js'
 import { catenary } from './catenary.js'
 import { nats, syncingNats } from './nats.js'
-import { rabbitmq } from './rabbitmq.js'
 import { scraped } from './scraped.js'
 import type { Subject } from './subject.js'
 
-export const SUBJECTS: readonly Subject[] = [catenary, rabbitmq, nats, syncingNats]
+export const SUBJECTS: readonly Subject[] = [catenary, nats, syncingNats]
 
 /** What it costs to be watched. */
 export const WATCHED: readonly Subject[] = [catenary, scraped]

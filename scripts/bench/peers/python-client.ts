@@ -4,7 +4,7 @@ import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import type { Testnet } from '../../../src/cli/testnet/testnet.js'
 
-export const PYTHON_SCRIPT = fileURLToPath(new URL('../../../../scripts/bench/peers/librdkafka.py', import.meta.url))
+const PYTHON_SCRIPT = fileURLToPath(new URL('../../../../scripts/bench/peers/librdkafka.py', import.meta.url))
 
 const execute = promisify(execFile)
 

@@ -9,7 +9,7 @@ import type { ChildProcess } from 'node:child_process'
 
 const execute = promisify(execFile)
 
-/** how long a server may take until it can be reached; RabbitMQ needs some seconds of both cores */
+/** how long a server may take until it can be reached */
 const START_TIMEOUT_MS = 90_000
 const STOP_TIMEOUT_MS = 5_000
 const LOOK_EVERY_MS = 50

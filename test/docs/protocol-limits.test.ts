@@ -63,7 +63,7 @@ const LIMITS: ReadonlyArray<readonly [string, ...number[]]> = [
   ['at most 2^# - 1 ms', Math.log2(DELAY_MS_MAX + 1)],
   ['the field has at most #', FRAME_BYTES_MAX],
   ['`/catenary/append/1` | client to node | #', constant('protocols/append/handler', 'STREAMS_MAX')],
-  ['`/catenary/replicate/2` | node to node | #', constant('protocols/replicate/hub', 'STREAMS_MAX')],
+  ['`/catenary/replicate/1` | node to node | #', constant('protocols/replicate/hub', 'STREAMS_MAX')],
   ['first message takes more than #', FIRST_MESSAGE_TIMEOUT_MS],
   ['the next request for #', FIRST_MESSAGE_TIMEOUT_MS],
   ['a frame plus #, a response at most #', APPEND_REQUEST_BYTES_MAX - LARGE_FRAME_BYTES_MAX, APPEND_ANSWER_BYTES_MAX],

@@ -22,7 +22,6 @@ export const PROTOCOLS: readonly string[] = [
   '/catenary/recover/1',
   '/catenary/redundancy/1',
   '/catenary/replicate/1',
-  '/catenary/replicate/2',
   '/catenary/reserve/1',
   '/catenary/transaction/1'
 ]

@@ -947,7 +947,10 @@ describe('grants in the catalog', () => {
     const { streamId } = hashOf(streamGenesis(NODE, name))
     const removed = signed(OPERATOR, { streamRemoved: { streamId, graceMs: 0 } })
 
-    expect(apply(state, streamNamed(NODE, name), removed)).to.deep.equal([undefined, 'InvalidArgumentError'])
+    expect(apply(state, streamNamed(NODE, name), removed).map(err => err?.message)).to.deep.equal([
+      undefined,
+      "/groups/kafka-0 can't be removed, because it is an internal stream. It has the offsets of Kafka's groups. Use kafka-consumer-groups to reset or delete a group"
+    ])
   })
 
   it('a revocation applies to all streams that match its pattern, including their own access lists', () => {

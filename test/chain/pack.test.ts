@@ -1,11 +1,7 @@
 import { createCipheriv } from 'node:crypto'
 import { expect } from 'chai'
 import { InvalidFrameError } from '../../src/base/errors.js'
-import {
-  compressZstd,
-  decodeInJavaScript,
-  decompressWithoutAddon
-} from '../../src/chain/packs/codecs.js'
+import { compressZstd, decodeInJavaScript, decompressWithoutAddon } from '../../src/chain/packs/codecs.js'
 import {
   batchOfPack,
   BlockCursor,

@@ -225,7 +225,7 @@ describe('the command line', () => {
     }
     for (const line of ['--version --json', '--json -v']) {
       expect(JSON.parse((await shell.run(line)).stdout)).to.include({ version: '1.2.3', node: process.version }).and
-        .have.property('protocols').with.length(22)
+        .have.property('protocols').with.length(21)
     }
   })
 

@@ -65,7 +65,7 @@ import type {
 } from '../../src/protocols/directory/service.js'
 import type { ReadEvent, ReadRequest } from '../../src/protocols/read/service.js'
 import type { FakeSegment } from './fake-log.js'
-import type { CopyCount, CountCopiesRequest } from '../../src/protocols/redundancy/redundancy.pb.js'
+import type { CensusPage, CopyCount, CountCopiesRequest } from '../../src/protocols/redundancy/redundancy.pb.js'
 import type { StreamCopies } from '../../src/features/pipelines/protocol/copies.pb.js'
 import type { Calls, Dialer } from '../../src/protocols/wire/calls.js'
 
@@ -865,6 +865,10 @@ export class FakeConnector implements NodeConnector {
         newest: { number: 0, baseHeight: 0, shards: [], replication }
       })
     )
+  }
+
+  async countWithout (peer: PeerAddresses): Promise<CensusPage> {
+    return { counts: await this.countCopies(peer, { streams: [...this.cluster.logs.values()].map(log => log.stream) }) }
   }
 
   async findCopies (): Promise<StreamCopies> {

@@ -76,7 +76,11 @@ export class LocalCluster extends Cluster<Node> {
     const dir = await mkdtemp(join(tmpdir(), 'catenary-cluster-'))
     await initNodes(dir, { nodes: count, zone: options.zone, hasOperatorKey: true }, async nodes => {
       const operator = peerIdOf(await makeKey(join(dir, OPERATOR_KEY_FILE)))
-      return clusterOf(nodes, Date.now() * 1000, { operators: [operator], open: options.closed !== true, level: LEVEL_MAX })
+      return clusterOf(nodes, Date.now() * 1000, {
+        operators: [operator],
+        open: options.closed !== true,
+        level: LEVEL_MAX
+      })
     })
 
     return await LocalCluster.#run(dir, options)

@@ -489,7 +489,7 @@ export const TARGETS: readonly Target[] = [
   },
   {
     name: 'catenary.json',
-    samples: [Buffer.from(JSON.stringify({ format: 'archive', version: 2, cluster: CATALOG }))],
+    samples: [Buffer.from(JSON.stringify({ format: 'archive', version: 3, cluster: CATALOG }))],
     read: bytes => decodeMarker(bytes, 'the input')
   },
   { name: "the cluster's file", samples: [Buffer.from(clusterFile)], read: bytes => parseCluster(bytes.toString()) },

@@ -175,7 +175,8 @@ export const CALL_EXAMPLES: Record<string, Record<string, { readonly request?: u
           copies: 3,
           shards: 3,
           bytes: 65_536,
-          lacks: false
+          lacks: false,
+          stream: someId(1)
         }]
       },
       askObstacles: {

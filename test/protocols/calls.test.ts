@@ -116,7 +116,7 @@ describe('calls', () => {
 
     it("must fit the cluster's level like remote ones, unless they are between nodes", async () => {
       const decode: typeof RESERVE.request.decode = (...args) => {
-        needsLevel('a new field', LEVEL_MAX)
+        needsLevel('a new field', LEVEL_MAX + 1)
         return RESERVE.request.decode(...args)
       }
       const outcomeOf = async (between: 'anyone' | 'nodes', level: number): Promise<string> => {

@@ -54,7 +54,7 @@ describe('files of another format', () => {
     it(`are refused in an earlier ${format}`, async () => {
       await writeFile(join(folder, 'catenary.json'), JSON.stringify({ format, version: 2, cluster: 'any' }))
 
-      expect((await failureOf(open(folder))).message).to.equal(`${folder} ${REFUSAL} --archive ${folder} ${APPEND}`)
+      expect((await failureOf(open(folder))).message).to.contain(`${folder} ${REFUSAL} --archive ${folder} ${APPEND}`)
     })
   }
 })

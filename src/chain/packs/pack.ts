@@ -8,15 +8,7 @@
  */
 import { invariant } from '../../base/errors.js'
 import { bytesEqual, concat } from '../bytes.js'
-import {
-  canPack,
-  Codec,
-  compressZstd,
-  decompressZstd,
-  isPortableZstd,
-  isQuickZstd,
-  scratchOf
-} from './codecs.js'
+import { canPack, Codec, compressZstd, decompressZstd, isPortableZstd, isQuickZstd, scratchOf } from './codecs.js'
 import { FRAME_BYTES_MAX, FRAME_HEADER_BYTES, LARGE_FRAME_BYTES_MAX } from '../frames/frame.js'
 import { frameLengthAt, parseFrame } from '../frames/frame-parser.js'
 import { headersOf } from '../frames/frames.js'

@@ -322,7 +322,9 @@ async function answerRefusal (
 ): Promise<readonly SharedAppend[]> {
   if (err instanceof FailedConditionsError || err instanceof RepeatedIdsError) {
     const owners = appends.flatMap(append => append.call.blocks.map(() => append))
-    const answered = err instanceof FailedConditionsError ? answerConflicts(err, owners) : answerRepeats(err, owners, routes)
+    const answered = err instanceof FailedConditionsError
+      ? answerConflicts(err, owners)
+      : answerRepeats(err, owners, routes)
     return appends.filter(append => !answered.has(append))
   }
   if (appends.length > 1) {

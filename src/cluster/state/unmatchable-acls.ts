@@ -1,4 +1,4 @@
-/** Recognizes ACLs that no request can ever match. Their author would otherwise rely on a DENY that protects nothing. */
+/** Recognizes ACLs that no request can match. Their author would otherwise rely on a DENY that protects nothing. */
 import { isAbout, operationInWords, OPERATIONS, RESOURCE_TYPES } from '../../access/acls.js'
 import { objectOf } from '../../access/grant-judge.js'
 import { ALL, isPattern, NODES } from '../../access/rules.js'

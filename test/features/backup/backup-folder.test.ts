@@ -18,7 +18,7 @@ const OTHER = `b${'a'.repeat(50)}ca`
 
 function manifest (run: number): Manifest {
   return {
-    version: 3,
+    version: 4,
     run,
     cluster: CLUSTER,
     moment: new Date(0).toISOString(),
@@ -138,8 +138,8 @@ describe("a backup's directory", () => {
     expect(await failureOf(BackupFolder.open(path))).to.be.instanceOf(InvalidBackupError)
     await BackupFolder.claim(path, CLUSTER)
     const file = join(path, 'catenary.json')
-    await writeFile(file, (await readFile(file, 'utf8')).replace('"version": 2', '"version": 3'))
-    expect((await failureOf(BackupFolder.open(path))).message).to.include('version 3')
+    await writeFile(file, (await readFile(file, 'utf8')).replace('"version": 3', '"version": 4'))
+    expect((await failureOf(BackupFolder.open(path))).message).to.include('version 4')
   })
 
   it('is never an archive', async () => {

@@ -249,7 +249,7 @@ describe('the files of segments in a backup', () => {
     it('keep the history that was cut off until its last run is deleted', async () => {
       for (const [index, stream] of runs.entries()) {
         const catalog = { id: 'none', firstSegment: 0 }
-        await folder.writeManifest({ version: 3, run: index + 1, streams: [stream], catalog } as unknown as Manifest)
+        await folder.writeManifest({ version: 4, run: index + 1, streams: [stream], catalog } as unknown as Manifest)
       }
       await folder.prune(2)
       expect([0, 1, 3].map(height => keysWith(height).length)).to.deep.equal([2, 1, 1])

@@ -27,7 +27,7 @@ import { openFileStorage } from '../../../storage/index.js'
 import { createClientHost } from '../../../transport/client-host.js'
 import { makeKey, OPERATOR_KEY_FILE, signerOf } from '../../../transport/keys.js'
 import { CATALOG_SHARDS_MAX, initNodes, nodeFolder } from '../../../node/start/cluster-file.js'
-import { LEVEL_MAX, LEVEL_MIN } from '../../../base/level.js'
+import { BUILD } from '../../../base/level.js'
 import { nodesOf } from '../../../base/members.js'
 import type { CertifiedSeal, Recovery, Signer } from '../../../chain/index.js'
 import type { Cut } from '../../../client/admin/choose-cut.js'
@@ -189,7 +189,7 @@ export async function continueCatalog (
     },
     joinKey,
     // Builds with a lower maximum can't read this field, so a lower level wouldn't let them run the cluster either.
-    level: levelOf(state) < LEVEL_MIN ? LEVEL_MAX : undefined,
+    level: levelOf(state) < BUILD.levelMin ? BUILD.levelMax : undefined,
     now: systemClock.nowMicros(),
     signer,
     isNewKey

@@ -1,16 +1,19 @@
-# Runs the README's commands on real machines. docs/reference/platforms.md says what each platform is expected to do.
+# Runs the jobs of .ci/jobs.json in parallel, and the README's commands on other systems.
+# docs/reference/platforms.md says what each platform is expected to do.
 name: test
 
 on:
   push:
     branches: [main]
   pull_request:
+  schedule:
+    - cron: '17 3 * * *'
 
 permissions:
   contents: read
 
 concurrency:
-  group: ${{ github.workflow }}-${{ github.ref }}
+  group: ${{ github.workflow }}-${{ github.event_name }}-${{ github.ref }}
   cancel-in-progress: true
 
 defaults:
@@ -18,7 +21,40 @@ defaults:
     shell: bash
 
 jobs:
-  linux:
+  table:
+    name: Read the table of jobs
+    runs-on: ubuntu-latest
+    outputs:
+      names: ${{ steps.read.outputs.names }}
+    steps:
+      - uses: actions/checkout@v4
+      - id: read
+        env:
+          KINDS: ${{ github.event_name == 'schedule' && '["always","turn","daily"]' || '["always","turn"]' }}
+        run: |
+          names=$(jq -c --argjson kinds "$KINDS" '[.jobs[] | select(.when | IN($kinds[])) | .name]' .ci/jobs.json)
+          echo "names=$names" >> "$GITHUB_OUTPUT"
+
+  job:
+    name: ${{ matrix.name }}
+    needs: table
+    runs-on: ubuntu-latest
+    timeout-minutes: 60
+    # The table names Debian's packages, and some tests create network namespaces.
+    container:
+      image: node:20.19-bookworm
+      options: --privileged --init
+    strategy:
+      fail-fast: false
+      matrix:
+        name: ${{ fromJSON(needs.table.outputs.names) }}
+    steps:
+      - uses: actions/checkout@v4
+      - uses: mamba-org/setup-micromamba@v2
+      - run: git config --global --add safe.directory "$PWD"
+      - run: .ci/run ${{ matrix.name }}
+
+  versions:
     name: Linux, Node.js ${{ matrix.node }}
     runs-on: ubuntu-latest
     timeout-minutes: 60
@@ -35,14 +71,10 @@ jobs:
       - run: npm ci
       - run: npm run testnet -- --demo
       - run: npm test
-      - run: npm run lint
-        if: matrix.node == '24'
       - run: npm run test:faults
-      - run: npm run test:long
-        if: matrix.node == '24'
 
   package:
-    name: Package, under Wine, qemu and Bun
+    name: Package
     runs-on: ubuntu-latest
     timeout-minutes: 45
     steps:
@@ -54,9 +86,6 @@ jobs:
       - uses: mlugg/setup-zig@v2
         with:
           version: 0.15.2
-      - run: |
-          sudo apt-get update
-          sudo apt-get install --yes --no-install-recommends wine wine64 qemu-user libstdc++6-arm64-cross
       - run: npm ci
       - run: npm pack
       - uses: actions/upload-artifact@v4
@@ -64,13 +93,10 @@ jobs:
           name: package
           path: catenary-*.tgz
           if-no-files-found: error
-      - run: npm run check -- platforms
 
   others:
     name: ${{ matrix.runner }}
     needs: package
-    # a failure under Wine must not hide what the real machines say
-    if: ${{ !cancelled() }}
     runs-on: ${{ matrix.runner }}
     timeout-minutes: 60
     strategy:

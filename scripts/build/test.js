@@ -1,12 +1,11 @@
 // Runs the tests that are built, each file in a process that runs no other meanwhile, several processes side by side.
 //
-//   node scripts/build/test.js [--faults | --long | --checkout] [OPTION ...] [FILE.test.js ...]
+//   node scripts/build/test.js [--faults | --long | --checkout] [OPTION ...] [FILE.test.ts ...]
 //
 // The folder of a test decides which command runs it, with a few exceptions: see SUITES. The run ends with a list of
 // what skipped tests lack. Options that aren't listed here are passed to Mocha.
 //
 //   --all-tools      A test fails if it lacks a tool that can be installed.
-//   --part=K/N       Runs only every Nth file, starting with the Kth.
 //   --repeat-failed  In the slow suites, a file that has failed runs once more, alone. If it passes then, the run
 //                    prints FLAKY with the first failure, and succeeds. Tests on virtual time never run again.
 import { spawnSync } from 'node:child_process'
@@ -18,8 +17,8 @@ import { fileURLToPath } from 'node:url'
 const root = fileURLToPath(new URL('../..', import.meta.url))
 /** The folders and files of `test/` that each option selects. Without one, all other folders are run. */
 const SUITES = {
-  '--faults': ['simulation', 'powercut', 'model', 'end-to-end', 'faults', 'memory', 'siege', 'releases'],
-  // the slowest files, which take turns in CI
+  '--faults': ['simulation', 'powercut', 'model', 'end-to-end', 'faults', 'memory', 'siege', 'releases', 'tooling'],
+  // the slowest files, each of which belongs to a job of .ci/jobs.json
   '--long': [
     'simulation/node/mistakes.test.ts',
     'powercut/unsynced.test.ts',
@@ -72,8 +71,8 @@ const V8 = [
 
 const args = process.argv.slice(2)
 const suite = SUITES[args[0]]
-const isOwnOption = arg => arg in SUITES || /^--(all-tools|repeat-failed|part=.*)$/.test(arg)
-const isFile = arg => /\.test\.m?js$/.test(arg)
+const isOwnOption = arg => arg in SUITES || /^--(all-tools|repeat-failed)$/.test(arg)
+const isFile = arg => /\.test\.(ts|m?js)$/.test(arg)
 const mochaOptions = args.filter(arg => !isOwnOption(arg) && !isFile(arg))
 const mayRepeat = args.includes('--repeat-failed')
 if (mayRepeat && !['--faults', '--long'].includes(args[0])) {
@@ -103,18 +102,12 @@ function compiled (source) {
   return join(root, 'dist/test', source.replace(/ts$/, 'js'))
 }
 
-/** Returns the files that `--part` selects, or all of them without that option. */
-function partOf (files) {
-  const option = args.find(arg => arg.startsWith('--part=')) ?? '--part=1/1'
-  const [part, parts] = /^--part=(\d+)\/(\d+)$/.exec(option)?.slice(1).map(Number) ?? []
-  if (!(part >= 1 && part <= parts)) {
-    refuse(`${option} is invalid. Write --part=2/3 for the second of three parts`)
-  }
-
-  return files.filter((_, index) => index % parts === part - 1)
+/** Returns the compiled file for an argument, which names a test's source or a file of JavaScript. */
+function fileOf (arg) {
+  return arg.endsWith('.ts') ? compiled(relative(join(root, 'test'), resolve(arg))) : resolve(arg)
 }
 
-const files = partOf(args.some(isFile) ? args.filter(isFile).map(file => resolve(file)) : filesOfSuite())
+const files = args.some(isFile) ? args.filter(isFile).map(fileOf) : filesOfSuite()
 
 const folder = mkdtempSync(join(tmpdir(), 'catenary-test-'))
 /** test/needs.ts adds a line for each test that it skips */

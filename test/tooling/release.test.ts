@@ -117,7 +117,7 @@ describe('a release', () => {
     expect(said).to.include('npm publish example-0.2.0.tgz')
     expect(await readdir(folder)).to.include('example-0.2.0.tgz')
     expect(await run('git', 'log', '--format=%s%d', '-1')).to.match(/^chore: release 0\.2\.0 \(.*tag: v0\.2\.0/)
-    expect(await run('git', 'show', 'HEAD:test/fixtures/strict-fields.json')).to.equal('{}')
+    expect(await run('git', 'show', 'HEAD:test/fixtures/strict-fields.json')).to.equal('{}\n')
     expect(JSON.parse(await run('git', 'show', 'HEAD:package.json'))).to.include({ version: '0.2.0' })
     expect(await readFile(join(folder, 'CHANGELOG.md'), 'utf8')).to.match(
       /## \[Unreleased\]\n\n## \[0\.2\.0\] - \d{4}-\d\d-\d\d\n\n- A new thing\.\n\n## \[0\.1\.0\]/

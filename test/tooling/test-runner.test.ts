@@ -75,13 +75,6 @@ describe('the test runner', () => {
     expect(run('--repeat-failed', fileWith('flaky', FAILS_ONCE))).to.deep.include({ status: 2, runs: [] })
   })
 
-  it('runs each file in exactly one part', () => {
-    const files = ['first', 'second', 'third'].map(name => fileWith(name, ''))
-
-    expect(run('--part=2/2', ...files).runs).to.deep.equal(['second'])
-    expect(run('--part=1/2', ...files).runs).to.deep.equal(['first', 'second', 'third'])
-  })
-
   it('fails a test with an unhandled rejection, in every file of a parallel worker', () => {
     const body = "Promise.reject(new Error('forgotten')); await new Promise(resolve => setImmediate(resolve))"
     const files = ['first', 'second', 'third'].map(name => fileWith(name, body))

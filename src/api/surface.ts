@@ -112,6 +112,7 @@ export type {
   FetchBlockOptions,
   LongPollOptions,
   PollOptions,
+  PositionOptions,
   ProveOptions,
   ReadOptions,
   StreamOptions,

@@ -14,7 +14,13 @@ import { readSelected } from './read/selected-read.js'
 import { isHeights, needsPartition, position } from './partitions/position.js'
 import { StreamErasures } from './partitions/stream-erasures.js'
 import { StreamBlock } from './read/block.js'
-import { checkedRange, FETCH_BLOCK_OPTIONS, isSelecting, VERIFY_OPTIONS } from './read/read-options.js'
+import {
+  checkedRange,
+  FETCH_BLOCK_OPTIONS,
+  isSelecting,
+  VERIFY_OPTIONS,
+  POSITION_OPTIONS
+} from './read/read-options.js'
 import { sumOfResults } from './read/verify.js'
 import { createTimeoutMs } from './routing/router.js'
 import { blockToErase, partitionNumber } from './validators.js'
@@ -39,6 +45,7 @@ import type {
   LongPollOptions,
   PollOptions,
   ProveOptions,
+  PositionOptions,
   ReadOptions,
   StreamOptions,
   TailOptions,
@@ -320,7 +327,7 @@ export class CoreStream<T = unknown, In = InputOf<T>> {
 
   /** Returns the partition that contains, or did contain, the block with this token. @throws {BlockNotFoundError} */
   async partitionOf (token: string, options: CallOptions = {}): Promise<this> {
-    return this.#handleOf(await this.#partitionOf(token, CALL_OPTIONS.heightOf.of(options).signal))
+    return this.#handleOf(await this.#partitionOf(token, CALL_OPTIONS.partitionOf.of(options).signal))
   }
 
   async #partitionOf (token: string, signal: AbortSignal | undefined): Promise<Partition> {
@@ -402,30 +409,36 @@ export class CoreStream<T = unknown, In = InputOf<T>> {
    *
    * @param time - a Date, microseconds since 1970, or text: a date, a time, or an age such as `24h`
    */
-  async heightAt (time: Date | Timestamp | string, options?: CallOptions): Promise<Height> {
+  async heightAt (time: Date | Timestamp | string, options?: PositionOptions): Promise<Height> {
     return await this.parts.single('heightAt: a height').heightAt(time, options)
   }
 
   /**
-   * Converts a position, such as a token, a time or `end`, to a height. A trimmed position becomes the first height
-   * that is kept.
+   * Converts a position, such as a token, a time or `end`, to a height, as every read does. The height of `end`, or of
+   * a time after the newest record, is above every record that was acknowledged before the call.
    *
+   * @throws {TrimmedError} if records from the position on are trimmed, unless `allowTrimmed` is set
+   * @throws {LostBlocksError} if a recovery has lost the token's record, or the record before the height
    * @throws {BlockNotFoundError} if no block has the token
+   * @throws {InvalidArgumentError} for a time more than five seconds ahead, which has no height yet. The call waits
+   * for an earlier time to pass
    */
-  async heightOf (position: From, options?: CallOptions): Promise<Height> {
+  async heightOf (position: From, options?: PositionOptions): Promise<Height> {
     return await this.parts.single('heightOf: a height').heightOf(position, options)
   }
 
   /**
-   * Converts a position, such as a time or `end`, to a height in each partition. A trimmed position becomes the first
-   * height that is kept.
+   * Converts a position, such as a time or `end`, to a height in each partition.
+   *
+   * @throws as `heightOf` does
    */
-  async positionOf (at: Position, options: CallOptions = {}): Promise<ExactPosition> {
+  async positionOf (at: Position, options: PositionOptions = {}): Promise<ExactPosition> {
     const place = position.needed.check(at, 'positionOf: position')
     const { parts } = this
+    const { signal, ...wanted } = POSITION_OPTIONS.positionOf.of(options)
 
-    return await parts.current(CALL_OPTIONS.heightOf.of(options).signal, async signal => {
-      const given = await parts.heightsOf(place, signal)
+    return await parts.current(signal, async signal => {
+      const given = await parts.heightsOf(place, { ...wanted, signal })
       const heights = await parts.each(async (stream, index) =>
         given[index] ?? await stream.heightOf('start', { signal })
       )
@@ -630,7 +643,7 @@ export class CoreStream<T = unknown, In = InputOf<T>> {
       if (before !== 'start' && !isHeights(before)) {
         throw needsPartition(`trim: ${typeof before === 'number' ? 'a height' : 'a token'}`)
       }
-      return await parts.heightsOf(before, signal)
+      return await parts.heightsOf(before, { allowTrimmed: true, signal })
     })
     const trimAll = async (dryRun: boolean): Promise<Height[]> =>
       await parts.each(async (stream, index) =>

@@ -35,9 +35,9 @@ export interface ChangeContext extends ClientContext, ReaderContext {
 export class PartitionChanges {
   readonly #context: ChangeContext
   readonly #known: KnownPartition
-  readonly #reads: Pick<PartitionReads, 'heightOf'>
+  readonly #reads: Pick<PartitionReads, 'heightAt' | 'heightOf'>
 
-  constructor (context: ChangeContext, known: KnownPartition, reads: Pick<PartitionReads, 'heightOf'>) {
+  constructor (context: ChangeContext, known: KnownPartition, reads: Pick<PartitionReads, 'heightAt' | 'heightOf'>) {
     this.#context = context
     this.#known = known
     this.#reads = reads
@@ -108,7 +108,10 @@ export class PartitionChanges {
         `trim: before is ${before.toISOString()}, which is in the future: to trim all existing data, use 'end'`
       )
     }
-    const height = await this.#reads.heightOf(before, { signal })
+    const wanted = { allowTrimmed: true, signal }
+    const height = before instanceof Date
+      ? await this.#reads.heightAt(before, wanted)
+      : await this.#reads.heightOf(before, wanted)
     const request = async (master: PeerAddresses, signal: AbortSignal, signed?: Uint8Array): Promise<Uint8Array> =>
       connector.trimStream(master, { stream: this.#context.stream, before: height, dryRun, signed }, signal)
     const descriptor = dryRun

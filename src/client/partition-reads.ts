@@ -1,8 +1,7 @@
 import { bytesEqual, parseToken } from '../chain/index.js'
-import { BlockNotFoundError, ErasedError, InvalidArgumentError } from '../base/errors.js'
+import { BlockNotFoundError, ErasedError, InvalidArgumentError, TrimmedError } from '../base/errors.js'
 import { toBlocks } from './read/block.js'
 import { pastTime, place } from './validators.js'
-import { CALL_OPTIONS } from './options.js'
 import { HEIGHTS_AHEAD_MAX, mayBeTime, timeAsHeightError, timestampOf } from './read/place.js'
 import {
   checkedRange,
@@ -10,6 +9,7 @@ import {
   FETCH_BATCH_OPTIONS,
   FETCH_BLOCK_OPTIONS,
   FRAMES_OPTIONS,
+  POSITION_OPTIONS,
   TAIL_OPTIONS
 } from './read/read-options.js'
 import { BlockCollector } from './read/block-collector.js'
@@ -22,11 +22,12 @@ import type { DescribedSegment, Height, Timestamp } from '../chain/index.js'
 import type { ClientContext } from './client-context.js'
 import type { StreamBlock, VerifiedBatch } from './read/block.js'
 import type { From, Trust } from './validators.js'
-import type { CallOptions } from './options.js'
 import type {
+  Bound,
   FetchBatchOptions,
   FetchBlockOptions,
   LONG_POLL_OPTIONS,
+  PositionOptions,
   ReadOptions,
   TailOptions
 } from './read/read-options.js'
@@ -163,21 +164,50 @@ export class PartitionReads {
     return this.#ask(signal, async signal => this.#readsWith(trust).tail(fresh, signal))
   }
 
-  async heightAt (time: Date | Timestamp | string, options: CallOptions): Promise<Height> {
-    const { signal } = CALL_OPTIONS.heightAt.of(options)
+  async heightAt (time: Date | Timestamp | string, options: PositionOptions): Promise<Height> {
+    const { fresh, ...wanted } = POSITION_OPTIONS.heightAt.of(options)
     const timestamp = timestampOf(pastTime.needed.check(time, 'heightAt: time'))
 
-    return this.#ask(signal, async signal => this.#readsWith().heightAt(timestamp, signal))
+    return await this.#resolve(wanted, async (reads, signal) => await reads.heightAt(timestamp, fresh, signal))
   }
 
-  async heightOf (position: From, options: CallOptions): Promise<Height> {
-    const { signal } = CALL_OPTIONS.heightOf.of(options)
+  async heightOf (position: From, options: PositionOptions): Promise<Height> {
+    const { fresh, ...wanted } = POSITION_OPTIONS.heightOf.of(options)
     const from = place.needed.check(position, 'heightOf: position')
     if (mayBeTime(from)) {
-      await this.checkIsHeight(from, signal)
+      await this.checkIsHeight(from, wanted.signal)
+    }
+    if (typeof from === 'number' && wanted.allowTrimmed) {
+      return from
     }
 
-    return typeof from === 'number' ? from : this.#ask(signal, async signal => this.#readsWith().heightOf(from, signal))
+    return await this.#resolve(wanted, async (reads, signal) => await reads.heightOf(from, fresh, signal))
+  }
+
+  async #resolve (
+    { allowTrimmed, trust, signal }: PositionOptions,
+    work: (reads: StreamReads, signal: AbortSignal) => Promise<Height>
+  ): Promise<Height> {
+    try {
+      return await this.#ask(signal, async signal => await work(this.#readsWith(trust), signal))
+    } catch (err) {
+      if (allowTrimmed === true && err instanceof TrimmedError) {
+        return err.height
+      }
+      throw err
+    }
+  }
+
+  async heightOfBound (position: From, bound: Bound, signal: AbortSignal): Promise<Height> {
+    const follow = bound.follow ?? false
+    if (mayBeTime(position)) {
+      await this.checkIsHeight(position, signal)
+    }
+
+    return await this.#ask(
+      signal,
+      async signal => await this.#readsWith(bound.trust).heightOfBound(position, { follow, fresh: bound.fresh }, signal)
+    )
   }
 
   async hadOnlyControlBlocks (from: Height, to: Height, signal: AbortSignal): Promise<boolean> {

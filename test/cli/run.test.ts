@@ -504,7 +504,7 @@ describe('the command line', () => {
         reads.length = 0
       })
       const following = shell.run('follow orders')
-      while (node.every(({ reads }) => reads.length === 0)) {
+      while (!node.some(({ reads }) => reads.some(({ waitMs }) => waitMs > 0))) {
         await new Promise(resolve => setImmediate(resolve))
       }
       const { interrupt } = shell

@@ -108,7 +108,7 @@ describe('reading a stream', () => {
     const clock = new ManualClock()
     const { cluster, client, stream } = await setup({ clock, requestTimeoutMs: 200 })
     const reads = (): number => cluster.nodes.reduce((sum, node) => sum + node.reads.length, 0)
-    const following = stream.stream({ from: 'end', follow: true })
+    const following = stream.stream({ from: 0, follow: true })
     const next = following.next()
     await clock.advance(0)
     const before = reads()

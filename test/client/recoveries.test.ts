@@ -64,11 +64,16 @@ describe('a recovered stream', () => {
 
         expect(await read({ trust })).to.deep.equal(all)
         expect(await read({ trust, after: tokens[2] })).to.deep.equal(all.slice(3))
-        for (const height of [cut, end - 1, end, end + 1, 1e6, resumeAt - 1]) {
+        for (const height of [cut, resumeAt]) {
           expect(await read({ trust, from: height }), `from ${height}`).to.deep.equal(all.slice(3))
           expect(await read({ trust, until: height }), `until ${height}`).to.deep.equal(all.slice(0, 3))
         }
-        expect(await read({ trust, from: 1e6, until: 2e6 })).to.deep.equal([])
+        for (const height of [cut + 1, end, end + 1, 1e6]) {
+          for (const range of [{ from: height }, { until: height }, { from: height, until: 2e6 }]) {
+            expect(await rejection(read({ trust, ...range })), JSON.stringify(range))
+              .to.include({ name: 'LostBlocksError', cut, resumeAt })
+          }
+        }
         expect(await read({ trust, last: 3 })).to.deep.equal(all.slice(2))
         expect(await read({ trust, from: 1, limit: 3 })).to.deep.equal(all.slice(1, 4))
       })

@@ -80,17 +80,24 @@ export function acceptedRecoveries (
   return recoveries
 }
 
+/** The heights that a recovery has lost or skipped. */
+type Gap = Pick<Recovery, 'cut' | 'resumeAt'>
+
+function hasLost ({ cut, resumeAt }: Gap, height: Height): boolean {
+  return cut <= height && height < resumeAt
+}
+
 /** Returns the recovery that has cut off the record at this height; undefined if none has. */
 export function recoveryThatLost (recoveries: readonly Recovery[], height: Height): Recovery | undefined {
-  return recoveries.find(({ cut, resumeAt }) => cut <= height && height < resumeAt)
+  return recoveries.find(recovery => hasLost(recovery, height))
 }
 
 /**
  * Returns the recovery that may have lost what a reader has seen before a position, which is the reader's next height.
  * The cut and the end of the gap are positions of the valid chain, so only those between them have such a recovery.
  */
-export function recoveryAround (recoveries: readonly Recovery[], position: Height): Recovery | undefined {
-  return recoveries.find(({ cut, resumeAt }) => cut < position && position < resumeAt)
+export function recoveryAround<R extends Gap> (recoveries: readonly R[], position: Height): R | undefined {
+  return recoveries.find(recovery => hasLost(recovery, position - 1) && hasLost(recovery, position))
 }
 
 /** Returns the number of heights in `[from, to)` that aren't in a gap. */
@@ -103,7 +110,7 @@ export function countWithoutGaps (recoveries: readonly Recovery[], from: Height,
 
 /** Returns up to `count` consecutive heights before `end` that can have records: the range never crosses a gap. */
 export function rangeBelow (recoveries: readonly Recovery[], end: Height, count: number): Run {
-  const to = recoveries.reduceRight((to, { cut, resumeAt }) => cut < to && to <= resumeAt ? cut : to, end)
+  const to = recoveries.reduceRight((to, recovery) => hasLost(recovery, to - 1) ? recovery.cut : to, end)
   const start = recoveries.findLast(({ resumeAt }) => resumeAt < to)?.resumeAt ?? 0
 
   return { from: Math.max(start, to - count), to }

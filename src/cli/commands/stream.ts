@@ -243,7 +243,7 @@ async function trimStream (
   if (typeof before === 'number') {
     onePartition(stream, 'A height')
   }
-  const place = await stream.positionOf(before, { signal })
+  const place = await stream.positionOf(before, { allowTrimmed: true, signal })
   const heights = typeof place === 'string' ? parseHeights(place)! : [place]
   const deleted = { segments: 0, blocks: 0 }
   for (const [index, partition] of stream.partitions.entries()) {

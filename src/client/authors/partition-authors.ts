@@ -56,7 +56,7 @@ export class PartitionAuthors {
       settings,
       mayEraseUntil: async (peer, signal) => await mayEraseUntil(context, peer, signal),
       clock: this.#clock,
-      heightAt: async (time, signal) => await reads.heightAt(1000 * time.getTime(), signal),
+      heightAt: async (time, signal) => await reads.heightAt(1000 * time.getTime(), false, signal),
       read: (...range) => plan.selector == null ? this.#readAll(reads, ...range) : this.#readSelected(plan, ...range)
     }
 
@@ -96,13 +96,13 @@ export class PartitionAuthors {
   ): AsyncGenerator<SelectedBatch, void, undefined> {
     const check = this.checkFor(plan)
     let from: Height | undefined
-    for await (const { blocks, to } of batches) {
+    for await (const { blocks, to, horizon } of batches) {
       for (const block of blocks) {
         const accepted = await check.filter([block], plan, signal, from)
         from = block.height + 1
-        yield { blocks: accepted, to: from }
+        yield { blocks: accepted, to: from, horizon }
       }
-      yield { blocks: [], to }
+      yield { blocks: [], to, horizon }
     }
   }
 

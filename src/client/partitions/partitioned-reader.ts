@@ -23,6 +23,7 @@ import {
   SELECT_TABLE,
   TO_THE_END
 } from '../read/read-options.js'
+import { positionAfter, withCheckedHeights } from '../read/resumed-read.js'
 import { SurvivorBatch } from '../read/survivor-batch.js'
 import { PARTITIONS_MAX } from '../../chain/index.js'
 import { mayBeTime } from '../read/place.js'
@@ -33,7 +34,7 @@ import type { ReadOptions } from '../read/read-options.js'
 import type { Partition } from '../partition.js'
 import type { Partitions } from './partitions.js'
 import type { ReadBatch } from '../read/survivor-batch.js'
-import type { ExactPosition, Heights, Read } from './position.js'
+import type { ExactPosition, Heights, Place, Read } from './position.js'
 import type { From } from '../validators.js'
 
 /**
@@ -91,7 +92,9 @@ export class StreamReader<V = unknown> {
   /** number of blocks still to yield */
   #left: number
   /** the blocks of the last batch, which the caller may not have taken yet */
-  #current: { readonly partition: number, readonly blocks: ReturnType<ReadBatch['blocks']> } | undefined
+  #current: { readonly batch: ReadBatch, readonly blocks: ReturnType<ReadBatch['blocks']> } | undefined
+  /** the position until the read has a cursor */
+  #start: ExactPosition | undefined
 
   /** @throws {InvalidArgumentError} naming the invalid option of the call */
   constructor (partitions: Partitions, call: keyof typeof OPTIONS, options: ReadOptions | undefined) {
@@ -118,7 +121,7 @@ export class StreamReader<V = unknown> {
   blocks (): Read<StreamBlock<V>> {
     const take = (batch: ReadBatch): { blocks: () => ReturnType<ReadBatch<V>['blocks']> } => {
       const blocks = this.#typed(batch).blocks()
-      this.#current = { partition: batch.partition - this.#partitions.base, blocks }
+      this.#current = { batch, blocks }
       return { blocks: () => blocks }
     }
 
@@ -146,10 +149,11 @@ export class StreamReader<V = unknown> {
   #withPosition<T> (values: AsyncGenerator<T, void, undefined>): Read<T> {
     const get = (): ExactPosition | undefined => {
       const heights = this.#heights()
-      if (this.#current != null) {
-        heights[this.#current.partition] = this.#current.blocks.height
+      const { batch, blocks } = this.#current ?? {}
+      if (batch != null && blocks!.height < batch.to) {
+        heights[batch.partition - this.#partitions.base] = blocks!.height
       }
-      return heights.length === 0 ? undefined : this.#partitions.positionOf(heights)
+      return heights.length === 0 ? this.#start : this.#partitions.positionOf(heights)
     }
 
     return Object.defineProperty(values, 'position', { get }) as Read<T>
@@ -166,24 +170,14 @@ export class StreamReader<V = unknown> {
    * continue with all of them.
    */
   async *#readOne<T> (signal: AbortSignal, take: (batch: ReadBatch) => T): AsyncGenerator<T, boolean, undefined> {
-    const { from, until, horizon, after, last, follow, limit, fresh, node, trust, authors, onRejected } = this.#options
+    const { until, horizon, follow, limit, fresh, node, trust, authors, onRejected } = this.#options
     const partition = this.#partitions.single('a read')
-    const options = {
-      from: from as From,
-      until: until as From,
-      horizon,
-      after,
-      last,
-      follow,
-      limit,
-      fresh,
-      node,
-      trust,
-      authors,
-      onRejected
-    }
+    const start = await this.#startOfOne(partition, signal)
+    const options = { ...start, until: until as From, horizon, follow, limit, fresh, node, trust, authors, onRejected }
+    const batches = partition[this.#call](onlyGiven({ ...options, signal }))
+    const heights = { from: heightIn(start.from), until: heightIn(until) }
     try {
-      for await (const batch of partition[this.#call](onlyGiven({ ...options, signal }))) {
+      for await (const batch of withCheckedHeights(partition, heights, batches, signal)) {
         if (this.#cursors.length === 0) {
           this.#add(partition, batch.from, horizon, undefined)
         }
@@ -202,8 +196,26 @@ export class StreamReader<V = unknown> {
     return false
   }
 
+  /** Returns where the read of a single partition begins, and notes a position for the case that it yields nothing. */
+  async #startOfOne (partition: Partition, signal: AbortSignal): Promise<Pick<ReadOptions, 'from' | 'after' | 'last'>> {
+    const { after, last, until = 'end' } = this.#options
+    const from = this.#options.from as From | undefined
+    if (from === 'end' || last === 0) {
+      this.#start = await partition.heightOfBound(from ?? until as From, this.#options, signal)
+      // A range that begins at the end is empty, and not invalid, if it ends earlier.
+      return { from: Math.min(this.#start, heightIn(until) ?? Infinity) }
+    }
+    if (after != null) {
+      this.#start = await partition.heightOfBound(after, this.#options, signal) + 1
+    } else {
+      this.#start = from instanceof Date ? from.toISOString() : from
+    }
+
+    return { from, after, last }
+  }
+
   #advance (cursor: Cursor, batch: ReadBatch): void {
-    cursor.height = batch.to
+    cursor.height = positionAfter(batch)
     // Only the first batch sets the horizon, the height up to which the partition was compacted when the read began. A
     // later compaction may drop tombstones that the reader hasn't seen, and only the old horizon lets the read detect
     // that.
@@ -252,7 +264,7 @@ export class StreamReader<V = unknown> {
     const { all } = partitions
     const hasBegun = this.#cursors.length > 0
     const starts = hasBegun ? this.#heights() : await this.#starts(signal)
-    const ends = until == null ? undefined : await partitions.heightsOf(until, signal)
+    const ends = until == null ? undefined : await partitions.heightsOfBound(until, this.#options, signal)
     // A time or `last` has been converted to heights above. A read from a height would be taken for a resumed read,
     // which fails if compaction has dropped tombstones that it may have missed. To prevent that failure, each read is
     // told up to which height its partition is compacted now (its horizon).
@@ -273,7 +285,7 @@ export class StreamReader<V = unknown> {
     if (last != null) {
       return await this.#startsOfLast(last, signal)
     }
-    const heights = await partitions.heightsOf(after ?? from, signal)
+    const heights = await partitions.heightsOfBound(after ?? from, this.#options, signal)
 
     return after == null ? heights : [heights[0]! + 1]
   }
@@ -284,7 +296,7 @@ export class StreamReader<V = unknown> {
    */
   async #startsOfLast (last: number, signal: AbortSignal): Promise<Heights> {
     const { until = 'end', fresh, node, trust } = this.#options
-    const ends = await this.#partitions.heightsOf(until, signal)
+    const ends = await this.#partitions.heightsOfBound(until, this.#options, signal)
     const starts = ends.map(end => end ?? 0)
     const runs = await this.#partitions.each(async (stream, partition) => {
       const runs: Array<{ partition: number, timestamp: number, from: Height, to: Height }> = []
@@ -372,7 +384,8 @@ export class StreamReader<V = unknown> {
         const options = onlyGiven({ ...shared, from, until, follow: follow || seeksFence, horizon })
         cursor.state = 'reading'
         this.#open++
-        this.#pull(cursor, stream.framesToFence(options, { partitions: count, windowBytes }, this.#call))
+        const batches = stream.framesToFence(options, { partitions: count, windowBytes }, this.#call)
+        this.#pull(cursor, withCheckedHeights(stream, { from, until }, batches, signal))
       }
     }
   }
@@ -388,4 +401,8 @@ export class StreamReader<V = unknown> {
       arrive({ cursor, batches, failure: { err } })
     })
   }
+}
+
+function heightIn (place: Place | undefined): Height | undefined {
+  return typeof place === 'number' ? place : undefined
 }

@@ -21,6 +21,10 @@ import type { Partition } from '../partition.js'
 import type { ExactPosition, Heights, Place } from './position.js'
 import type { Schema, ValueType } from '../schema.js'
 import type { BlockData } from '../write/block-data.js'
+import type { Bound, PositionOptions } from '../read/read-options.js'
+import type { From } from '../validators.js'
+
+type HeightOf = (partition: Partition, position: From) => Promise<Height>
 
 /** the errors whose message already names a partition */
 const namedErrors = new WeakSet<Error>()
@@ -256,15 +260,31 @@ export class Partitions {
    * @throws {InvalidArgumentError} for a partition that doesn't exist, or for a single height whose block was written
    * when the stream already had several partitions
    */
-  async heightsOf (place: Place, signal: AbortSignal): Promise<Heights> {
+  async heightsOf (place: Place, options: PositionOptions & { readonly signal: AbortSignal }): Promise<Heights> {
+    const heightOf = async (stream: Partition, position: From): Promise<Height> =>
+      await stream.heightOf(position, options)
+    const heights = await this.#heightsBy(place, heightOf, options.signal)
+    if (isHeights(place)) {
+      await this.each(async (stream, index) => heights[index] != null && await heightOf(stream, heights[index]))
+    }
+
+    return heights
+  }
+
+  /** Like `heightsOf`, for the position at which a read with these options begins or ends. */
+  async heightsOfBound (place: Place, bound: Bound, signal: AbortSignal): Promise<Heights> {
+    return await this.#heightsBy(place, async (stream, at) => await stream.heightOfBound(at, bound, signal), signal)
+  }
+
+  async #heightsBy (place: Place, heightOf: HeightOf, signal: AbortSignal): Promise<Heights> {
     if (place === 'end' || place instanceof Date) {
-      return await this.each(async stream => await stream.heightOf(place, { signal }))
+      return await this.each(async stream => await heightOf(stream, place))
     }
     let heights: Heights = []
     if (isHeights(place)) {
       heights = place
     } else if (place !== 'start') {
-      heights = [await this.#heightOfOne(place, signal)]
+      heights = [await this.#heightOfOne(place, heightOf, signal)]
     }
     const base = isHeights(place) ? this.base : 0
     if (!this.isFixed) {
@@ -288,10 +308,10 @@ export class Partitions {
    * Returns the height in partition 0 for a single height or token. Such a position is only valid if it dates from when
    * the stream had one partition. All blocks of the added partitions then come after it.
    */
-  async #heightOfOne (place: Height | string, signal: AbortSignal): Promise<Height> {
+  async #heightOfOne (place: Height | string, heightOf: HeightOf, signal: AbortSignal): Promise<Height> {
     const refusal = (): Error => needsPartition(typeof place === 'number' ? 'a height' : 'a token')
     this.checkPlace(place)
-    const height = await this.first.heightOf(place, { signal }).catch((err: unknown) => {
+    const height = await heightOf(this.first, place).catch((err: unknown) => {
       throw this.count > 1 && (err instanceof BlockNotFoundError || err instanceof InvalidArgumentError)
         ? refusal()
         : err

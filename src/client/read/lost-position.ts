@@ -52,9 +52,12 @@ export async function recoveryToSkip (
     throw new LostBlocksError(lost.stream, lost.id, lost.cut, lost.resumeAt)
   }
   if (end == null) {
-    return from.type === 'height'
-      ? recoveries.find(({ end, resumeAt }) => end <= from.height && from.height < resumeAt)
-      : undefined
+    if (from.type !== 'height') {
+      return undefined
+    }
+    // The recovery's own blocks, which follow the cut, can be read.
+    const skipping = recoveryThatLost(recoveries, from.height)
+    return skipping != null && from.height >= skipping.end ? skipping : undefined
   }
 
   // The read may have passed a recovery's cut. It has then seen only control blocks after the cut, because a lost data

@@ -26,7 +26,11 @@ interface TrustOption {
 }
 
 export interface ReadOptions extends TrustOption, AuthorOptions {
-  /** position of the first block @default 'start' */
+  /**
+   * The position of the first block. The read fails with a `TrimmedError` if records from there on are trimmed, and with
+   * a `LostBlocksError` if a recovery has lost records before it.
+   * @default 'start'
+   */
   readonly from?: From | undefined
   /**
    * Use this instead of `from` to resume a reader: the token of the last block that was read. The read verifies that
@@ -39,7 +43,7 @@ export interface ReadOptions extends TrustOption, AuthorOptions {
    * many blocks from each partition.
    */
   readonly last?: number
-  /** position to stop before @default the end */
+  /** The position to stop before. It fails as `from` does. @default the end */
   readonly until?: From
   /** wait at the end for more blocks until the signal aborts or the stream is locked @default false */
   readonly follow?: boolean | undefined
@@ -63,6 +67,9 @@ export interface ReadOptions extends TrustOption, AuthorOptions {
   readonly node?: string | undefined
   readonly signal?: AbortSignal | undefined
 }
+
+/** The options of a read that decide which heights its bounds `from`, `after` and `until` have. */
+export type Bound = Pick<ReadOptions, 'follow' | 'fresh' | 'trust'>
 
 export interface StreamOptions extends ReadOptions {
   /**
@@ -233,6 +240,34 @@ export const TAIL_OPTIONS = new Options(
     signal: abortSignal
   } satisfies OptionTable<TailOptions>
 )
+
+export interface PositionOptions extends TrustOption {
+  /**
+   * With `false`, `end` and a time after the newest record are the end of the node that is asked, which may lag. With
+   * `true`, the master has a majority confirm that end.
+   * @default true
+   */
+  readonly fresh?: boolean | undefined
+  /**
+   * With `true`, a trimmed token or time becomes the first height that is kept, and a height is returned unchecked.
+   * @default false
+   */
+  readonly allowTrimmed?: boolean | undefined
+  readonly signal?: AbortSignal | undefined
+}
+
+const POSITION_TABLE = {
+  fresh: flag.or(true),
+  allowTrimmed: flag.or(false),
+  trust,
+  signal: abortSignal
+} satisfies OptionTable<PositionOptions>
+
+export const POSITION_OPTIONS = {
+  heightAt: new Options('heightAt', POSITION_TABLE),
+  heightOf: new Options('heightOf', POSITION_TABLE),
+  positionOf: new Options('positionOf', POSITION_TABLE)
+}
 
 export interface VerifyProgress {
   /** height up to which the chain is verified */

@@ -16,7 +16,7 @@ import { countSurvivors } from './verify.js'
 import type { Run } from '../../chain/heights.js'
 import type { DescribedSegment, Height, SegmentId, Survivor, Timestamp } from '../../chain/index.js'
 import type { From } from '../validators.js'
-import type { ReaderContext } from './read-plan.js'
+import type { ReaderContext, ReadPlan } from './read-plan.js'
 import type { FramesPlan, PollPlan, Tail } from './stream-reads.js'
 import type { ReadBatch } from './survivor-batch.js'
 import type { VerifiedSurvivors } from './verify.js'
@@ -38,9 +38,7 @@ export class RecordReads extends StreamReads {
 
   override async *batches (plan: FramesPlan, signal: AbortSignal): AsyncGenerator<ReadBatch, void, undefined> {
     const { from = 'start', after, last, limit } = plan
-    const until = plan.until == null || typeof plan.until === 'number'
-      ? plan.until
-      : await this.heightOf(plan.until, signal)
+    const until = plan.until == null ? undefined : await this.heightOfBound(plan.until, plan, signal)
     let at: From = after ?? from
     if (after == null && last != null) {
       at = await this.heightOfLast(last, until, plan.fresh, signal)
@@ -174,9 +172,9 @@ export class RecordReads extends StreamReads {
     return last == null ? tail : { ...tail, token: last.token, height: last.height, timestamp: last.timestamp }
   }
 
-  override async heightOf (position: From, signal: AbortSignal): Promise<Height> {
+  protected override async placeOf (position: string, fresh: ReadPlan['fresh'], signal: AbortSignal): Promise<Height> {
     try {
-      const height = await this.placeOf(position, signal)
+      const height = await super.placeOf(position, fresh, signal)
 
       return position === 'start' && height > 0 ? (await this.generation(signal))?.compacted.start ?? height : height
     } catch (err) {
@@ -184,20 +182,18 @@ export class RecordReads extends StreamReads {
         throw err
       }
       const { generation, start } = await this.#after(err, signal)
-      if (generation == null && !(err instanceof TrimmedError)) {
-        throw err
-      }
-      if (generation == null || position === 'start') {
+      if (position === 'start') {
         return start.height
       }
-      return typeof position === 'number'
-        ? Math.max(position, start.height)
-        : await this.#heightInGeneration(position, err, signal)
+      if (generation == null) {
+        throw err
+      }
+      return await this.#heightInGeneration(position, err, signal)
     }
   }
 
-  override async heightAt (time: Timestamp, signal: AbortSignal): Promise<Height> {
-    return await super.heightAt(time, signal).catch(async (err: unknown) => {
+  override async heightAt (time: Timestamp, fresh: ReadPlan['fresh'], signal: AbortSignal): Promise<Height> {
+    return await super.heightAt(time, fresh, signal).catch(async (err: unknown) => {
       if (!(err instanceof TrimmedError) || (await this.#after(err, signal)).generation == null) {
         throw err
       }

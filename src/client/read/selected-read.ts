@@ -33,7 +33,7 @@ type SelectedOptions = ReturnType<typeof SELECTED_OPTIONS.of>
 
 /** What the read needs of a partition. */
 export interface SelectablePartition
-  extends Pick<AuthoredPartition, 'settings' | 'select'>, Pick<KeyedSource, 'heightOf'>
+  extends Pick<AuthoredPartition, 'settings' | 'select'>, Pick<KeyedSource, 'heightOfBound'>
 {
   readonly context: { readonly calls: Calls }
   readonly authors: PartitionAuthors
@@ -113,6 +113,8 @@ class SelectedReader<V> {
   readonly #schema: Schema | undefined
   /** the height after everything that the caller has taken, by the number of the partition */
   readonly #heights: Array<Height | undefined> = []
+  /** for each partition, the height up to which it was compacted when the reader began */
+  readonly #horizons: Array<Height | undefined> = []
   /** the number of blocks still to yield */
   #left: number
 
@@ -139,9 +141,13 @@ class SelectedReader<V> {
   }
 
   position (): ExactPosition | undefined {
-    return this.#partitions.length === 1 || this.#heights.length === 0
-      ? this.#heights.at(-1)
-      : formatHeights(this.#heights)
+    const last = this.#heights.length - 1
+    const isCompacted = (this.#heights[last] ?? 0) < (this.#horizons[last] ?? 0)
+    if (last === -1 || (this.#partitions.length === 1 && !isCompacted)) {
+      return this.#heights[last]
+    }
+
+    return formatHeights(Object.assign([...this.#heights], { horizons: this.#horizons }))
   }
 
   async *#read (
@@ -153,8 +159,9 @@ class SelectedReader<V> {
     const selector = this.#selector
     const number = numberOf(partition)
     const from = isHeights(start) ? start[number] : start
-    const until = isHeights(end) ? end[number] ?? 0 : end
+    const until = isHeights(end) ? end[number] ?? 'start' : end
     const horizon = (isHeights(start) ? start.horizons?.[number] : undefined) ?? this.#options.horizon
+    this.#horizons[number] = horizon
     const limit = authors == null ? this.#options.limit : 0
     let batches = partition.select(
       selector,
@@ -165,6 +172,7 @@ class SelectedReader<V> {
       batches = partition.authors.ofSelected(batches, { authors, onRejected, trust, selector }, signal)
     }
     for await (const batch of batches) {
+      this.#horizons[number] ??= batch.horizon
       yield { blocks: () => this.#take(batch, number) }
       if (this.#left === 0) {
         return
@@ -213,7 +221,7 @@ class SelectedReader<V> {
     const starts: Height[] = []
     if (from !== 'start') {
       await inParallel(this.#partitions, SEARCHED_PARTITIONS_MAX, async partition => {
-        starts[numberOf(partition)] = await partition.heightOf(from, { signal })
+        starts[numberOf(partition)] = await partition.heightOfBound(from, this.#options, signal)
       })
     }
 

@@ -1,13 +1,14 @@
 /** Reads of one stream: frames from any position, the end, and single blocks. */
-import { BlockKind, dataEndOfSeal, parseFrame, rangeBelow } from '../../chain/index.js'
+import { BlockKind, dataEndOfSeal, firstKeptBy, parseFrame, rangeBelow, startHeightOf } from '../../chain/index.js'
 import { pause } from '../../base/deadline.js'
-import { LostBlocksError, NotKnownYetError, TrimmedError } from '../../base/errors.js'
+import { InvalidArgumentError, LostBlocksError, NotKnownYetError, TrimmedError } from '../../base/errors.js'
 import { VerifiedBatch } from './block.js'
 import { BlockCollector } from './block-collector.js'
 import { Followers } from './followers.js'
-import { resolvePlace, resolveTime } from './place.js'
+import { resolvePlace, resolveTime, timestampOf } from './place.js'
 import { checkOrder } from './read-options.js'
 import { placeOf, Reader } from './reader.js'
+import { lossBefore } from './resumed-read.js'
 import type { Height, Recovery, Timestamp } from '../../chain/index.js'
 import type { Run } from '../../chain/heights.js'
 import type { From } from '../validators.js'
@@ -19,6 +20,8 @@ import type { NodePlace, ReaderContext, ReadPlan } from './read-plan.js'
 
 /** the approximate number of control blocks, such as the seal, at the end of a segment */
 const CONTROL_BLOCKS = 8
+/** A time that is at most this far ahead of the client's clock is waited for, in ms. */
+const AHEAD_MS_MAX = 5_000
 
 export interface Tail {
   /** height after the last block of any kind */
@@ -129,46 +132,100 @@ export class StreamReads {
     return new LostBlocksError(err.stream, err.recovery, err.cut, err.resumeAt, last?.token)
   }
 
-  /** Returns the height of a position. For a trimmed position, it returns the first height that is kept. */
-  async heightOf (position: From, signal: AbortSignal): Promise<Height> {
-    return await this.placeOf(position, signal).catch((err: unknown) => {
-      if (!(err instanceof TrimmedError)) {
-        throw err
-      }
-      return err.height
-    })
-  }
-
-  /** Like `heightOf`, but fails for a trimmed position. @throws {TrimmedError} */
-  protected async placeOf (position: From, signal: AbortSignal): Promise<Height> {
+  /**
+   * Returns the height of a position. All reads get their heights from here.
+   *
+   * @param fresh - how current the end must be: see `wanted` in `ReadConsistencyOptions`
+   * @throws {TrimmedError} {@link LostBlocksError} {@link BlockNotFoundError} {@link InvalidArgumentError}
+   */
+  async heightOf (position: From, fresh: ReadPlan['fresh'], signal: AbortSignal): Promise<Height> {
     try {
-      const place = await resolvePlace(this.#context.metadata, this.#context.stream, position, signal)
-
-      return await placeOf(this.#context, {
-        ...place,
-        limit: 1,
-        waitMs: 0,
-        fresh: position === 'end',
-        giveUpMs: this.#context.options.giveUpMs,
-        signal
-      })
+      if (typeof position === 'number') {
+        await this.#checkHeight(position, signal)
+        return position
+      }
+      if (position instanceof Date) {
+        return await this.#heightOfDate(position, fresh, signal)
+      }
+      return await this.placeOf(position, fresh, signal)
     } catch (err) {
       throw await this.#completed(err, signal)
     }
   }
 
+  /**
+   * Like `heightOf`, for a position at which a read begins or ends. If the read doesn't follow the stream, a time in the
+   * future is the stream's end. The read itself checks a height, which saves a request: see `resumed-read.ts`.
+   */
+  async heightOfBound (
+    position: From,
+    { follow, fresh }: Pick<FramesPlan, 'follow' | 'fresh'>,
+    signal: AbortSignal
+  ): Promise<Height> {
+    if (typeof position === 'number') {
+      return position
+    }
+
+    return position instanceof Date && !follow
+      ? await this.heightAt(timestampOf(position), fresh, signal)
+      : await this.heightOf(position, fresh, signal)
+  }
+
+  /**
+   * Like `heightAt`, for a height that later appends can't change. A time in the future has no such height yet, unless
+   * the stream's own time has reached it. Two clocks may differ, so this waits for a time that is only a little ahead.
+   */
+  async #heightOfDate (date: Date, fresh: ReadPlan['fresh'], signal: AbortSignal): Promise<Height> {
+    const { clock } = this.#context.options
+    const time = timestampOf(date)
+    const aheadMs = (): number => (time - clock.nowMicros()) / 1000
+    if (aheadMs() > 0 && time > ((await this.tail(fresh === true, signal)).timestamp ?? 0)) {
+      if (aheadMs() > AHEAD_MS_MAX) {
+        throw new InvalidArgumentError(
+          `The position ${date.toISOString()} is in the future, so it has no height yet. Use end, or an earlier time`
+        )
+      }
+      await pause(clock, Math.max(0, Math.ceil(aheadMs())), signal)
+    }
+
+    return await this.heightAt(time, fresh, signal)
+  }
+
+  /** @throws {TrimmedError} {@link LostBlocksError} if the seals show that a reader at this height misses records */
+  async #checkHeight (height: Height, signal: AbortSignal): Promise<void> {
+    const { proven, router, stream } = this.#context
+    const { newest, recoveries } = await router.repeat(signal, async signal => {
+      const newest = await proven.newest(this.#context, signal)
+      return { newest, recoveries: await proven.recoveriesBefore(this.#context, newest, signal) }
+    })
+    const loss = lossBefore(recoveries.map(({ recovery }) => recovery), height)
+    if (loss != null) {
+      throw loss
+    }
+    const start = startHeightOf(newest.descriptor)
+    if (height < start && !await this.hadOnlyControlBlocks(height, start, signal)) {
+      throw new TrimmedError(stream, start, firstKeptBy(newest.descriptor, newest.segment)!.id)
+    }
+  }
+
+  /** Returns the height of `start`, `end` or a token. */
+  protected async placeOf (position: string, fresh: ReadPlan['fresh'], signal: AbortSignal): Promise<Height> {
+    const place = await resolvePlace(this.#context.metadata, this.#context.stream, position, signal)
+
+    return await this.#heightOfPlace(place, position === 'end' && fresh, signal)
+  }
+
   /** Returns the height of the first block that isn't older than the time; the end if there is none. */
-  async heightAt (time: Timestamp, signal: AbortSignal): Promise<Height> {
+  async heightAt (time: Timestamp, fresh: ReadPlan['fresh'], signal: AbortSignal): Promise<Height> {
     const place = await resolveTime(this.#context.metadata, this.#context.stream, time, signal)
 
-    return await placeOf(this.#context, {
-      ...place,
-      limit: 1,
-      waitMs: 0,
-      fresh: false,
-      giveUpMs: this.#context.options.giveUpMs,
-      signal
-    })
+    return await this.#heightOfPlace(place, fresh, signal)
+  }
+
+  async #heightOfPlace (place: ReadPosition, fresh: ReadPlan['fresh'], signal: AbortSignal): Promise<Height> {
+    const { giveUpMs } = this.#context.options
+
+    return await placeOf(this.#context, { ...place, limit: 1, waitMs: 0, fresh, giveUpMs, signal })
   }
 
   /** Returns the block at a token's position, even if it is erased; undefined if there is none yet. */
@@ -221,7 +278,7 @@ export class StreamReads {
     { from = 'start', after, last, until: before, follow, limit, fresh, node }: FramesPlan,
     signal: AbortSignal
   ): AsyncGenerator<VerifiedBatch, void, undefined> {
-    const until = before == null || typeof before === 'number' ? before : await this.heightOf(before, signal)
+    const until = before == null ? undefined : await this.heightOfBound(before, { follow, fresh }, signal)
     const start = last == null
       ? after ?? from
       : await this.#heightOfLast(last, until, fresh, signal).then(({ from }) => from)

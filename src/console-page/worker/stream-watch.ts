@@ -260,7 +260,7 @@ export class StreamWatch {
     const newestFirst = !this.#isForward
     const query = { selector, limit: ROWS_MAX, newestFirst, fresh: false }
     let range: { from: number, to?: number } = {
-      from: newestFirst ? 0 : await this.#stream.heightOf(positionOf(start), { signal })
+      from: newestFirst ? 0 : await this.#stream.heightOf(positionOf(start), { allowTrimmed: true, signal })
     }
     while (!isFull(this.#kept)) {
       const { page, mark } = await confirmedOrLinked(async trust => ({

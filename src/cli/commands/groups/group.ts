@@ -251,7 +251,9 @@ async function placeToMoveTo (
   to: From,
   signal: AbortSignal
 ): Promise<Height | string> {
-  const place = to === 'start' && stream.partitions.length === 1 ? 0 : await stream.positionOf(to, { signal })
+  const place = to === 'start' && stream.partitions.length === 1
+    ? 0
+    : await stream.positionOf(to, { allowTrimmed: true, signal })
   const heights = typeof place === 'string' ? parseHeights(place)! : [place]
   for (const [index, partition] of stream.partitions.entries()) {
     const height = heights[index] ?? 0

@@ -3,7 +3,7 @@
 import { bytesEqual, decodeCertificate, fromBase64, hashToId } from '../../../chain/index.js'
 import { StreamUnavailableError, TrimmedError } from '../../../base/errors.js'
 import { hashAt } from '../../../client/read/hash-at.js'
-import { WITHOUT_GAP_BLOCKS } from '../../../client/partition.js'
+import { WITHOUT_GAP_BLOCKS } from '../../../client/read/resumed-read.js'
 import { lostBlocks } from './lost-blocks.js'
 import { lastBlockOf, timelineOf } from '../folder/manifest.js'
 import type { StreamLists } from '../../../access/rules.js'

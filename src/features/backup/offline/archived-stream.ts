@@ -28,6 +28,7 @@ import {
 } from '../../../chain/index.js'
 import { toBlocks, VerifiedBatch } from '../../../client/read/block.js'
 import { HEIGHTS_AHEAD_MAX, mayBeTime, timeAsHeightError, timestampOf } from '../../../client/read/place.js'
+import { lossBefore } from '../../../client/read/resumed-read.js'
 import { proofBlocksOf } from '../../../client/read/proof-blocks-of.js'
 import { checkedRange, checkOrder, checkStart, READ_TABLE } from '../../../client/read/read-options.js'
 import { countSurvivors } from '../../../client/read/verify.js'
@@ -499,8 +500,15 @@ export class ArchivedStream {
     if (mayBeTime(position) && position > this.end + HEIGHTS_AHEAD_MAX) {
       throw timeAsHeightError(position, this.name)
     }
-    if (typeof position === 'number' || position === 'end') {
-      return position === 'end' ? this.end : position
+    if (typeof position === 'number') {
+      const loss = lossBefore(this.#seals.flatMap(seal => recoveryOf(seal) ?? []), position)
+      if (loss != null) {
+        throw loss
+      }
+      return position
+    }
+    if (position === 'end') {
+      return this.end
     }
     if (position === 'start') {
       return this.#newest.descriptor.compacted == null ? this.#kept.height : 0

@@ -1,3 +1,4 @@
+import { warn } from '../../../base/warn.js'
 import { InvalidArgumentError, StreamNotFoundError } from '../../../base/errors.js'
 import { GroupConsumer, groupName } from './group-consumer.js'
 import { GroupMembership } from './group-membership.js'
@@ -42,6 +43,7 @@ class PoolMembership implements Membership {
   readonly #memberships: GroupMembership[] = []
   /** the height at which a new group begins in each partition, once these have been looked up */
   #starts: Height[] | undefined
+  #hasWarned = false
 
   constructor (partitions: Partitions, name: string, options: GroupOptions | undefined) {
     this.name = groupName.check(name, 'group: name')
@@ -57,10 +59,26 @@ class PoolMembership implements Membership {
     const partitions = this.#partitions
     if (this.#from !== 'start' && this.#from !== 'end' && this.#starts == null) {
       await partitions.refresh(limits.signal)
-      this.#starts = Array.from(await partitions.heightsOf(this.#from, limits.signal), height => height ?? 0)
+      // The position may be trimmed by now, because a program passes it at each start, also to an existing group.
+      const starts = await partitions.heightsOf(this.#from, { allowTrimmed: true, signal: limits.signal })
+      this.#starts = Array.from(starts, height => height ?? 0)
     }
+    const report = await this.#of(0).create(limits, this.#starts)
+    this.#warnIfBehind(report)
 
-    return await this.#of(0).create(limits, this.#starts)
+    return report
+  }
+
+  /** Warns once if an existing group has begun before the exact position in the option `from`. */
+  #warnIfBehind ({ floor }: GroupReport): void {
+    const [start = 0] = this.#starts ?? []
+    if (floor < start && !(this.#from instanceof Date) && !this.#hasWarned) {
+      this.#hasWarned = true
+      warn(
+        `group ${this.name} already exists, so it ignores the option from, and continues where it has stopped. To move it to that position, call group.reset(position)`,
+        'CATENARY_GROUP_SETTINGS'
+      )
+    }
   }
 
   async join (how: MemberPlan, signal: AbortSignal): Promise<Supply> {
@@ -258,7 +276,7 @@ export class Group<T = unknown> extends GroupConsumer<T> {
 
     return await partitions.context.calls.run(signal, async signal => {
       await partitions.refresh(signal)
-      const heights = await partitions.heightsOf(place, signal)
+      const heights = await partitions.heightsOf(place, { allowTrimmed: true, signal })
       // All heights are checked first, so that an invalid one leaves no partition paused or moved.
       await partitions.each(async (stream, partition) => {
         const height = partitions.count > 1 && isHeights(place) ? heights[partition] ?? 0 : 0

@@ -1,7 +1,7 @@
 /** One read at the end of each partition, which all live readers of that partition share. */
 import { ClosedError, LostBlocksError } from '../../../base/errors.js'
 import { PAGE_BYTES, weightOf } from './page.js'
-import { recoveryBeforeOffset } from './partition-end.js'
+import { findLoss } from '../../../client/read/resumed-read.js'
 import type { Height, StreamId } from '../../../chain/index.js'
 import type { Partition } from '../../../client/partition.js'
 import type { HttpRuntime } from '../runtime.js'
@@ -102,10 +102,10 @@ export class PartitionFollower {
    * otherwise be moved to that position, although it has got no lost record.
    */
   async failIfLost (end: Height, signal: AbortSignal): Promise<void> {
-    const lost = await recoveryBeforeOffset(this.#partition, this.end, end, signal)
-    if (lost != null && this.end < lost.resumeAt) {
-      this.failure = new LostBlocksError(lost.stream, lost.id, lost.cut, lost.resumeAt)
-      this.#stopping.abort(this.failure)
+    const loss = await findLoss(this.#partition, this.end, end, signal)
+    if (loss != null) {
+      this.failure = loss
+      this.#stopping.abort(loss)
     }
   }
 

@@ -4,7 +4,7 @@ import { matches, RecordTerms } from '../../../chain/records/selector.js'
 import { RESERVED_BYTES_PER_PEER } from '../../logins/server/request-memory.js'
 import { reserveMemory } from '../server/waits.js'
 import { PAGE_BYTES, weightOf } from './page.js'
-import { checkNotInGap } from './partition-end.js'
+import { checkNotLost } from '../../../client/read/resumed-read.js'
 import type { Clock } from '../../../base/clock.js'
 import type { Height } from '../../../chain/index.js'
 import type { Selector } from '../../../chain/records/selector.js'
@@ -169,7 +169,7 @@ export class PageReader {
     const { end } = follower
     const pages = follower.pagesFrom(position)
     // The follower only notices a recovery that has lost its own records, and a reader may have got earlier ones.
-    await checkNotInGap(partition, position, end, signal)
+    await checkNotLost(partition, position, end, signal)
     if (pages == null) {
       yield* this.upTo(position, { height: end, isClosed: false })
     } else {

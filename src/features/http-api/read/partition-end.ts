@@ -1,7 +1,7 @@
 /** Finds out where a partition ends, and whether an offset belongs to its present history. */
 import { LostBlocksError } from '../../../base/errors.js'
 import { recoveryAround } from '../../../chain/index.js'
-import { WITHOUT_GAP_BLOCKS } from '../../../client/partition.js'
+import { checkNotLost } from '../../../client/read/resumed-read.js'
 import { formatOffset } from '../format/offset.js'
 import { HttpError } from '../problem.js'
 import type { Height, Recovery } from '../../../chain/index.js'
@@ -67,36 +67,9 @@ export async function checkOffset (
   if (height > end.blocksEnd) {
     throw new HttpError(410, 'The offset is beyond the end of the stream. Begin again with the offset -1')
   }
-  await checkNotInGap(partition, height, end.blocksEnd, signal)
+  await checkNotLost(partition, height, end.blocksEnd, signal)
   if (horizon > height) {
     // The reader has skipped the records that later ones had replaced, and a recovery may have lost those later ones.
-    await checkNotInGap(partition, horizon, end.blocksEnd, signal)
+    await checkNotLost(partition, horizon, end.blocksEnd, signal)
   }
-}
-
-/** @throws {LostBlocksError} if a recovery below the height `end` has lost the record before an offset's height */
-export async function checkNotInGap (
-  partition: Partition,
-  height: Height,
-  end: Height,
-  signal: AbortSignal
-): Promise<void> {
-  const lost = await recoveryBeforeOffset(partition, height, end, signal)
-  if (lost != null) {
-    throw new LostBlocksError(lost.stream, lost.id, lost.cut, lost.resumeAt)
-  }
-}
-
-/** Returns the recovery below the height `end` that has lost the record before an offset's height, if there is one. */
-export async function recoveryBeforeOffset (
-  partition: Partition,
-  height: Height,
-  end: Height,
-  signal?: AbortSignal
-): Promise<Recovery | undefined> {
-  if (end - height < WITHOUT_GAP_BLOCKS) {
-    return undefined
-  }
-
-  return recoveryAround(await partition.recoveries({ signal }), height)
 }

@@ -4,6 +4,8 @@ import { shown } from '../../../base/options.js'
 import { onlyGiven } from '../../../base/undefined-options.js'
 import { selectionOf } from '../../../client/selection.js'
 import { headerOf, headerParameters, parameterOf } from '../call.js'
+import { place } from '../../../client/validators.js'
+import type { From } from '../../../client/validators.js'
 import type { Selection } from '../../../client/selection.js'
 import type { Call } from '../call.js'
 
@@ -23,6 +25,8 @@ export interface ReadQuery {
   readonly selection: Selection | undefined
   /** a height, a time or a token. Like `last`, it only counts with the offset `START` */
   readonly from: string | undefined
+  /** the position before which the read ends. It also counts with an offset */
+  readonly until: From | undefined
   readonly last: number | undefined
   readonly limit: number | undefined
 }
@@ -32,6 +36,7 @@ export function readQueryOf (call: Call): ReadQuery {
   const live = parameterOf(call, 'live')
   const offset = parameterOf(call, 'offset')
   const from = parameterOf(call, 'from')
+  const until = parameterOf(call, 'until')
   const last = countOf(call, 'last')
   const limit = countOf(call, 'limit')
   if (live != null && live !== 'sse' && live !== 'long-poll') {
@@ -45,6 +50,9 @@ export function readQueryOf (call: Call): ReadQuery {
   if (live === 'sse' && limit != null) {
     throw new InvalidArgumentError("live=sse and limit can't be combined. Close the connection when you have enough")
   }
+  if (live != null && until != null) {
+    throw new InvalidArgumentError("live and until can't be combined. Leave out live to read up to a position")
+  }
   if (from != null && last != null) {
     throw new InvalidArgumentError("from and last can't be combined, because each sets where the read starts")
   }
@@ -57,9 +65,14 @@ export function readQueryOf (call: Call): ReadQuery {
     cursor: parameterOf(call, 'cursor'),
     selection: selectionIn(call),
     from,
+    until: until == null ? undefined : positionIn(until),
     last,
     limit
   }
+}
+
+function positionIn (text: string): From {
+  return place.needed.check(/^\d+$/.test(text) ? Number(text) : text, 'The parameter until')
 }
 
 function selectionIn (call: Call): Selection | undefined {

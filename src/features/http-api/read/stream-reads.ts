@@ -1,4 +1,5 @@
 /** Answers GET and HEAD for a stream. */
+import { checkOrder } from '../../../client/read/read-options.js'
 import { BusyError, InvalidArgumentError, TrimmedError } from '../../../base/errors.js'
 import { TOKEN_LENGTH } from '../../../chain/index.js'
 import { partitionOfKey } from '../../../chain/records/partitioner.js'
@@ -95,16 +96,17 @@ export class HttpReads {
     const { call, signal } = read
     const offset = query.offset === START || query.offset === NOW ? undefined : parseOffset(query.offset, partition.id)
     await read.charge(0) // A client that is over its quota must not cause any work.
-    const end = await this.#endFor(partition, query, offset, signal)
+    const streamEnd = await this.#endFor(partition, query, offset, signal)
+    const end = await endWithin(query, partition, streamEnd, signal)
     const horizon = offset?.horizon ?? (continuesFrom(query) ? 0 : end.horizon)
     const selector = query.selection?.selector
     const { client } = call.caller
     // A reader that follows the stream, or continues at offsets, gets the later records anyway.
     const isSingle = query.live == null && query.offset === START
-    const checkEnd = isSingle ? async () => await this.#checkNotOvertaken(read, partition, end) : undefined
+    const checkEnd = isSingle ? async () => await this.#checkNotOvertaken(read, partition, streamEnd) : undefined
     const shared = { memory, followers, catalog, clock }
     const reader = new PageReader({ ...shared, partition, selector, horizon, client, signal, checkEnd })
-    const start = offset?.height ?? await startOf(query, partition, reader, end, signal)
+    const start = offset?.height ?? await startOf(query, partition, reader, { end, streamEnd }, signal)
     const format = new BodyFormat(partition.settings, call.hasEnvelopes)
     const response = new ReadResponse({ read, format, horizon, cursor: query.cursor, clock })
     const until = start === 'start' ? end.height : Math.max(start, end.height)
@@ -183,7 +185,7 @@ async function startOf (
   query: ReadQuery,
   partition: Partition,
   reader: PageReader,
-  end: KnownEnd,
+  { end, streamEnd }: { readonly end: KnownEnd, readonly streamEnd: KnownEnd },
   signal: AbortSignal
 ): Promise<Start> {
   const { offset, from, last } = query
@@ -196,32 +198,36 @@ async function startOf (
   if (from == null || from === 'start') {
     return 'start'
   }
-  if (from.length === TOKEN_LENGTH) {
-    await demandUntrimmed(partition, from, signal)
-  }
   const height = heightIn(query)
-  if (height == null) {
-    return await partition.heightOf(from, { signal })
-  }
-  if (height > end.height) {
+  if (height != null && height > streamEnd.height) {
     throw new InvalidArgumentError(
-      `from is the height ${from}, but the stream ends at ${end.height}. Give a time as 2030-01-31T12:00Z`
+      `from is the height ${from}, but the stream ends at ${streamEnd.height}. Give a time as 2030-01-31T12:00Z`
     )
   }
+  const start = height ?? await partition.heightOf(from, { signal })
+  // As in the library, a range that begins at a time or at the end may be empty.
+  if (end.height < streamEnd.height && (height != null || from.length === TOKEN_LENGTH)) {
+    checkOrder(start, end.height, 'until')
+  }
 
-  return height
+  return start
 }
 
-/** @throws {TrimmedError} for a token that `heightOf` would silently replace with the oldest record that remains */
-async function demandUntrimmed (partition: Partition, token: string, signal: AbortSignal): Promise<void> {
-  try {
-    await partition.fetch(token, { signal })
-  } catch (err) {
-    // A read may begin at an erased record. `heightOf` reports a token that is invalid, unknown, lost or compacted.
-    if (err instanceof TrimmedError || statusOf(err) >= 500) {
-      throw err
-    }
+/** Returns the end of a read, which the parameter `until` may lower. */
+async function endWithin (
+  { until }: ReadQuery,
+  partition: Partition,
+  end: KnownEnd,
+  signal: AbortSignal
+): Promise<KnownEnd> {
+  if (until == null) {
+    return end
   }
+  const height = until instanceof Date
+    ? await partition.heightAt(until, { signal })
+    : await partition.heightOf(until, { signal })
+
+  return height < end.height ? { ...end, height, isClosed: false } : end
 }
 
 /**

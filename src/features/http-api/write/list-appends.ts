@@ -1,5 +1,6 @@
 /** Appends the records of a request that has no producer, and compares a repeat with what was written first. */
 import { LostBlocksError, TrimmedError } from '../../../base/errors.js'
+import { recoveryAround } from '../../../chain/index.js'
 import {
   bytesEqual,
   decodeRecord,
@@ -12,7 +13,7 @@ import {
 import { partitionOfKey } from '../../../chain/records/partitioner.js'
 import { ANY_HORIZON } from '../../../client/read/stream-reads.js'
 import { HttpError } from '../problem.js'
-import { recoveryBeforeOffset } from '../read/partition-end.js'
+import { findLoss } from '../../../client/read/resumed-read.js'
 import { COUNT_HEADER } from './batch.js'
 import type { Height, StreamId, StreamRecord } from '../../../chain/index.js'
 import type { CoreStream, StreamAppendOptions } from '../../../client/core-stream.js'
@@ -104,7 +105,7 @@ async function appendForClient (
     if (!(err instanceof LostBlocksError)) {
       throw err
     }
-    if (earlier?.partition === err.stream && err.cut < earlier.end && earlier.end < err.resumeAt) {
+    if (earlier?.partition === err.stream && recoveryAround([err], earlier.end) != null) {
       throw new HttpError(503, err)
     }
     return await stream.append(blocks, options)
@@ -117,9 +118,9 @@ async function appendForClient (
  * @throws {HttpError} if a recovery below the height `next` has lost the batch that ends at `end`
  */
 async function checkNotLost (partition: Partition, end: Height, next: Height): Promise<void> {
-  const lost = await recoveryBeforeOffset(partition, end, next)
+  const lost = await findLoss(partition, end, next)
   if (lost != null) {
-    throw new HttpError(503, new LostBlocksError(lost.stream, lost.id, lost.cut, lost.resumeAt))
+    throw new HttpError(503, lost)
   }
 }
 

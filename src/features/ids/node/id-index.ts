@@ -348,7 +348,7 @@ export class IdIndex {
 /** Returns the height of the first record since a time; 0 if that record may be trimmed. */
 export async function windowStartHeight (partition: Partition, since: Timestamp, signal: AbortSignal): Promise<Height> {
   try {
-    return await partition.heightAt(new Date(since / 1000), { signal })
+    return await partition.heightAt(new Date(since / 1000), { fresh: false, signal })
   } catch (err) {
     if (err instanceof TrimmedError) {
       return 0

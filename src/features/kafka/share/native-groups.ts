@@ -197,7 +197,7 @@ export class NativeGroups {
     }
     const partition = await client.openPartition(stream)
 
-    return Math.max(kafkaStart, await partition.heightOf(new Date(sinceMs)))
+    return Math.max(kafkaStart, await partition.heightAt(new Date(sinceMs), { allowTrimmed: true }))
   }
 }
 

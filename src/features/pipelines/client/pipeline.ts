@@ -178,14 +178,15 @@ export class Pipeline {
       this.#source.all.filter(({ genesis }, index) =>
         index === 0 || begunAt == null || genesis == null || decodeGenesis(genesis).createdAt < begunAt
       ).length
-    if (this.#source.count === 1 && typeof from === 'string' && from !== 'end') {
-      return from // If `from` is a token, its height is looked up later, and only if the pipeline is new.
+    if (begunAt != null && this.#source.count === 1 && typeof from === 'string' && from !== 'end') {
+      return from // If `from` is a token, its height is looked up later, and only if the pipeline has no checkpoint.
     }
     if (begunAt != null && (from === 'end' || from instanceof Date)) {
       return new Date(Math.min(from === 'end' ? Infinity : +from, begunAt / 1000))
     }
 
-    return from === 'start' ? from : await this.#source.heightsOf(from, signal)
+    // A pipeline that has begun ignores `from`, which may be trimmed by now.
+    return from === 'start' ? from : await this.#source.heightsOf(from, { allowTrimmed: begunAt != null, signal })
   }
 
   async #runPartition (index: number, from: Place, signal: AbortSignal, closing: AbortSignal): Promise<void> {

@@ -288,7 +288,7 @@ export class Table<T = unknown, In = InputOf<T>> {
     const watch = new TableWatch(partitions.all, { ...wanted, schema: partitions.schema })
     const begin = async (signal: AbortSignal): Promise<Heights> => {
       await this.#afterWrites(signal, async () => {})
-      return await partitions.heightsOf(from, signal)
+      return await partitions.heightsOf(from, { allowTrimmed: true, signal })
     }
     const changes = this.#context.calls.iterate(signal, async function* (signal) {
       yield* watch.changes(await begin(signal), from !== 'end', signal)

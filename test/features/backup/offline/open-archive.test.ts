@@ -12,6 +12,7 @@ import {
   BrokenChainError,
   ErasedError,
   InvalidArgumentError,
+  LostBlocksError,
   RecoveryNotAcceptedError
 } from '../../../../src/base/errors.js'
 import {
@@ -315,7 +316,8 @@ describe('an archive without a cluster', () => {
     const stream = await open()
 
     expect(await heights(stream, { from: 145 })).to.deep.equal([145, 146, resumeAt])
-    expect(await heights(stream, { from: 1_000 })).to.deep.equal([resumeAt])
+    expect(await heights(stream, { from: 147 })).to.deep.equal([resumeAt])
+    await expectFailure(heights(stream, { from: 1_000 }), LostBlocksError)
     await verifyProof(await stream.prove({ height: 126 }), verifySignature)
     await expectFailure(verifyProof(await stream.prove({ height: 146 }), verifySignature), RecoveryNotAcceptedError)
     expect(await stream.verify()).to.include({ segments: 8 }).and.have.property('recoveries').with.length(1)

@@ -1,0 +1,100 @@
+/**
+ * Checks the heights at which a user's read begins and ends. Such a height usually is the position of an earlier read.
+ * The check needs no request unless the read meets a recovery's gap, or its range ends between two segments.
+ */
+import { LostBlocksError } from '../../base/errors.js'
+import { BlockKind, decodeSealFrame, recoveryAround } from '../../chain/index.js'
+import { VerifiedBatch } from './block.js'
+import type { Height, Recovery } from '../../chain/index.js'
+import type { ReaderContext } from './read-plan.js'
+import type { ReadBatch } from './survivor-batch.js'
+
+/**
+ * A range of fewer heights than this can't span the gap that a recovery leaves in the heights, because such a gap is at
+ * least a thousand times as large. So such a range can be judged without looking up the stream's recoveries.
+ */
+export const WITHOUT_GAP_BLOCKS = 1_000_000
+
+/** What the checks need of a partition. */
+export interface CheckedPartition {
+  readonly context: Pick<ReaderContext, 'proven' | 'stream'>
+  recoveries(options: { readonly signal: AbortSignal | undefined }): Promise<readonly Recovery[]>
+  heightOf(position: Height, options: { readonly signal: AbortSignal }): Promise<Height>
+}
+
+/**
+ * Returns the position from which a read continues after a batch. After a recovery's seal, that is the end of the gap,
+ * because a position within the gap means that the reader has seen lost records.
+ */
+export function positionAfter (batch: ReadBatch): Height {
+  const last = batch instanceof VerifiedBatch ? batch.frames.at(-1) : undefined
+  if (last?.kind !== BlockKind.seal || last.end !== batch.to) {
+    return batch.to
+  }
+
+  return decodeSealFrame(last).successor?.baseHeight ?? batch.to
+}
+
+/** Returns the error for a position after records that one of these recoveries has lost; undefined if none has. */
+export function lossBefore (recoveries: readonly Recovery[], position: Height): LostBlocksError | undefined {
+  const lost = recoveryAround(recoveries, position)
+
+  return lost && new LostBlocksError(lost.stream, lost.id, lost.cut, lost.resumeAt)
+}
+
+/**
+ * Like `lossBefore`, for the recoveries of a partition.
+ *
+ * @param end - a height that the partition has reached. Later recoveries aren't looked for
+ */
+export async function findLoss (
+  partition: Pick<CheckedPartition, 'recoveries'>,
+  position: Height,
+  end: Height,
+  signal?: AbortSignal
+): Promise<LostBlocksError | undefined> {
+  return end - position < WITHOUT_GAP_BLOCKS ? undefined : lossBefore(await partition.recoveries({ signal }), position)
+}
+
+/** @throws {LostBlocksError} the result of `findLoss` */
+export async function checkNotLost (...args: Parameters<typeof findLoss>): Promise<void> {
+  const loss = await findLoss(...args)
+  if (loss != null) {
+    throw loss
+  }
+}
+
+/**
+ * Yields the batches of a read, and fails where `heightOf` would fail for its heights.
+ *
+ * @throws {LostBlocksError} before the first batch, if `from` is lost. After the last batch, if `until` is lost
+ * @throws {TrimmedError} if `until` is trimmed
+ */
+export async function* withCheckedHeights (
+  partition: CheckedPartition,
+  { from, until }: { readonly from: Height | undefined, readonly until: Height | undefined },
+  batches: AsyncIterable<ReadBatch>,
+  signal: AbortSignal
+): AsyncGenerator<ReadBatch, void, undefined> {
+  /** `from`, until the read has reached a record */
+  let unchecked = from
+  let last: ReadBatch | undefined
+  for await (const batch of batches) {
+    if (unchecked != null) {
+      await checkNotLost(partition, unchecked, positionAfter(batch), signal)
+      unchecked = batch.count === 0 ? unchecked : undefined
+    }
+    last = batch
+    yield batch
+  }
+
+  if (unchecked != null) {
+    // A read that skips a gap proves the segment after it, even if that segment has no record yet.
+    const { proven, stream } = partition.context
+    await checkNotLost(partition, unchecked, proven.lastKnown(stream)?.descriptor.baseHeight ?? 0, signal)
+  }
+  const endsWithRecord = last instanceof VerifiedBatch && last.frames.at(-1)?.kind === BlockKind.data
+  if (until != null && !endsWithRecord) {
+    await partition.heightOf(until, { signal })
+  }
+}

@@ -228,7 +228,7 @@ function checkRepeat ({ records }: Batch, stored: Stored, mayRead: boolean): voi
   if (!hasSameCount || !compared.every(({ height, data }) => isSame(decodeRecord(data), records[height - from]!))) {
     throw new HttpError(
       422,
-      `An earlier request with this Idempotency-Key had other records, from the height ${from} on. Use a new key`
+      `An earlier request with this Idempotency-Key has written other records, from the height ${from} on. Those records are in the stream, so don't send them again with a new key. Only use a new key for records that the earlier request didn't have`
     )
   }
 }

@@ -505,7 +505,7 @@ export class CoreStream<T = unknown, In = InputOf<T>> {
   /**
    * Verifies the hash chain and every seal's certificate, by default from the genesis. In a compacted stream, a check
    * from the genesis also verifies the records that have survived the compaction. With several partitions, the counts
-   * in the result are sums, and the heights are those of the first partition.
+   * in the result are sums, and the heights and the token are those of the first partition.
    *
    * @throws {BrokenChainError} naming height and node; {@link InvalidCertificateError} naming the segment
    */

@@ -144,6 +144,10 @@ export interface FullCheck {
   /** the partition that these heights belong to, if there are several */
   readonly partition?: number | undefined
   readonly isDone: boolean
+  /** the number of records in the finished partitions whose data is erased */
+  readonly erased: number
+  /** true if the oldest records of one of those partitions were trimmed or compacted */
+  readonly isTrimmed: boolean
   /** why it ended early; undefined if it didn't */
   readonly reason: string | undefined
   /** true if the reason is invalid data, and not, for example, that nodes don't answer */
@@ -159,7 +163,11 @@ export interface ProvenFile {
   readonly stream: string
   readonly from: number
   readonly to: number
-  /** beginning of the first block's value */
+  /** the number of records in that range that have their data, that are marked as erased, and that are left out */
+  readonly records: number
+  readonly erased: number
+  readonly leftOut: number
+  /** beginning of the first record's value */
   readonly preview: string
 }
 

@@ -397,6 +397,15 @@ describe('several consecutive proofs', () => {
       .to.contain('several proofs side by side')
   })
 
+  it('are rejected if one continues another history at the right height', async () => {
+    const [one, other] = [new SignedStream(), new SignedStream()]
+    one.append(['read her file', 'later'])
+    other.append(['did nothing', 'later'])
+
+    expect(await refusalOf(encodeProof(await one.proof(0, 1)), encodeProof(await other.proof(1, 2))))
+      .to.contain('from height 1 on, it continues another history')
+  })
+
   it('are rejected if one is missing, for another stream, truncated, or invalid', async () => {
     const stream = await threeSegments()
     const [first, second, third] = [

@@ -607,8 +607,8 @@ describe('the command line', () => {
           appended.stdout.split('\n')[1]
         )
         expect(checked.stdout).to.contain('2 of 3 signatures: one malicious node could get a contradicting receipt')
-        expect(await shell.run('verify-proof r.json r.json'))
-          .to.include({ code: 0, stdout: 'r.json and r.json are both valid, and show no contradiction\n' })
+        expect(await shell.run(`verify-proof r.json r.json --stream ${stream}`)).to.include({ code: 0 })
+          .and.have.property('stdout').that.contains('are both valid, and have the same history below height 2\n')
         expect(JSON.parse((await shell.run(`verify-proof r.json --json --stream ${stream}`)).stdout)).to.include({
           stream,
           isStreamConfirmed: true,

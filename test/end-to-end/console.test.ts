@@ -458,7 +458,7 @@ describe('the console', () => {
     await browser.run(
       "[...document.querySelectorAll('button')].find(one => one.innerText === 'Verify all records').click()"
     )
-    await browser.textWith(/All records below height 1,0\d\d are valid/)
+    await browser.textWith(/All records below height 1,0\d\d are valid\. Not checked: whether the owner/)
     await orders.append({ key: 'eve', value: SCRIPT, headers: { type: 'push' } })
     await browser.textWith(SCRIPT)
     await browser.textWith(/Key\s+Headers[^]*eve\s+type: push[^]*billing [\d.]+ \w+ lag/)
@@ -480,6 +480,10 @@ describe('the console', () => {
     }
     await drop('good.json', proof)
     expect(await browser.textWith('good.json is valid.')).to.match(/Record 5 of stream orders: {"order":\d,"paid":100/)
+    const others = await orders.prove({ height: 5, count: 3, producer: new Uint8Array(16) })
+    await drop('hollow.json', Buffer.from(encodeProof(others)).toString())
+    expect(await browser.textWith('hollow.json is valid.'))
+      .to.contain('It has no record of stream orders. Not checked: 3 records whose data the file leaves out;')
     await drop('forged.json', proof.replace(/"end": ?\d/, '$&1'))
     await browser.textWith('forged.json is invalid:')
 

@@ -226,11 +226,10 @@ describe('the commands for erasures and backups, in a cluster with permissions',
     expect(await linesOf('follow shop --header customer=alan --from start --limit 1')).to.deep.equal(['d for alan'])
 
     const proved = await catenary('prove shop --header customer=ada --out ada --json')
-    const { proofs, seals } = JSON.parse(proved.stdout) as { proofs: string[], seals: string[] }
-    expect(seals).to.have.members(['0-seals.json', '1-seals.json'])
-    expect(proofs).to.have.length(2)
-    for (const [index, file] of proofs.entries()) {
-      const verified = await catenary(`verify-proof ada/${file} --seals ada/${seals[index]} --stream ${shop.id}`)
+    const { proofs } = JSON.parse(proved.stdout) as { proofs: string[] }
+    expect(proofs.map(file => file.split('-')[0])).to.have.members(['0', '1'])
+    for (const file of proofs) {
+      const verified = await catenary(`verify-proof ada/${file} --stream ${shop.id}`)
       expect(verified.code, verified.stderr).to.equal(0)
     }
     expect((await catenary('prove shop --header customer=alan --out ada')).stderr).to.contain("isn't empty")

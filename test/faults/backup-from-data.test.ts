@@ -83,9 +83,9 @@ describe('a backup from the files of stopped nodes', () => {
       expect((await verifyBackup(folder, { run })).errors).to.deep.equal([])
     }
     expect(await filesWith(folder, 'a secret')).to.deep.equal([])
-    const { streams } = await (await BackupFolder.open(folder)).manifest()
-    expect(streams.filter(({ unsigned }) => unsigned != null).map(({ name }) => name))
-      .to.include.members(['open', 'new']).and.not.include.members(['unchanged'])
+    expect((await verifyBackup(folder)).unsigned).to.include.members(['open', 'new']).and.not.include.members([
+      'unchanged'
+    ])
 
     const again = await restored(old)
     expect(await Promise.all([...names, 'new'].map(async name => await textsOf(again, name)))).to.deep.equal([

@@ -100,7 +100,7 @@ describe('a bucket', () => {
 
     expect(await kindsWithSecrets()).to.deep.equal([])
     expect(await keysIn(store, 'in-use')).to.deep.equal([])
-    expect(await succeeds('backup', 'verify', BACKUP)).to.contain('run 2 of').and.contain('everything is valid')
+    expect(await succeeds('backup', 'verify', BACKUP)).to.contain('run 2 of').and.contain('signatures are valid')
     expect(await verifyBackup(BACKUP, { run: 1 })).to.deep.include({ errors: [] })
     expect(JSON.parse(await succeeds('backup', 'list', BACKUP, '--json'))).to.have.length(2)
   })

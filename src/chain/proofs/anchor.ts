@@ -12,7 +12,7 @@ import type { Certificate } from '../seals/certificate.js'
 import type { Frame } from '../frames/frame.js'
 import type { HashTree } from './hash-tree.js'
 import type { Height } from '../numbers.js'
-import type { ChainedBlock, ProvenRange } from './proof-blocks.js'
+import type { ChainedRange, ProvenRange } from './proof-blocks.js'
 
 export interface Anchor {
   /**
@@ -58,8 +58,8 @@ export function anchorBlocksOf (frames: Iterable<Frame>, until: Height, from: He
 }
 
 /**
- * Verifies that an anchor, whose blocks begin with those of the range, leads to a certificate. Returns the blocks that
- * have their data. The caller verifies the certificate's signatures.
+ * Verifies that an anchor, whose blocks begin with those of the range, leads to a certificate. The caller verifies the
+ * certificate's signatures.
  *
  * @param baseHeight - first height of the certificate's segment
  * @throws {InvalidProofError}
@@ -69,9 +69,9 @@ export function verifyAnchor (
   { blocksBytes, path }: Anchor,
   certificate: Certificate,
   baseHeight: Height
-): ChainedBlock[] {
+): ChainedRange {
   const { from, to } = range
-  const { blocks, end, hash } = chainOf(range, blocksBytes, certificate.segment)
+  const { end, hash, ...chained } = chainOf(range, blocksBytes, certificate.segment)
   if (from < baseHeight || to < from || to > end) {
     throw new InvalidProofError(
       `it is for the blocks from ${from} to ${to}, and has those from ${from} to ${end} of a segment that begins at ${baseHeight}`
@@ -91,5 +91,5 @@ export function verifyAnchor (
     }
   }
 
-  return blocks
+  return chained
 }

@@ -29,13 +29,23 @@ export interface Contradiction {
 }
 
 /**
+ * Maps each height to the hash of the block at `height - 1`, in hex, for all blocks of a verified proof and the block
+ * before them. The receipt's hash isn't among them, because only the shards' word ties it to these blocks.
+ */
+export function chainedHashesOf (proof: Proof): Map<Height, string> {
+  const hashes = new Map([[proof.from, toHex(proof.prevHash)]])
+  chainOf(proof, proof.blocksBytes, proof.receipt.segment, (end, hash) => hashes.set(end, toHex(hash)))
+
+  return hashes
+}
+
+/**
  * Returns what the shards have signed in a verified proof. Certificates of recoveries are left out, because a recovery
  * may legitimately replace blocks.
  */
-export function signedHistoriesOf (proof: Proof): SignedHistory[] {
-  const { receipt, from, prevHash, seals, compacted } = proof
-  const hashes = new Map([[from, toHex(prevHash)], [receipt.end, toHex(receipt.hash)]])
-  chainOf(proof, proof.blocksBytes, receipt.segment, (end, hash) => hashes.set(end, toHex(hash)))
+export function signedHistoriesOf (proof: Proof, chained = chainedHashesOf(proof)): SignedHistory[] {
+  const { receipt, seals, compacted } = proof
+  const hashes = new Map(chained).set(receipt.end, toHex(receipt.hash))
 
   return [
     ...[...compacted?.seals ?? [], ...seals].map(({ certificate }) => ({

@@ -32,6 +32,18 @@ export interface ChainedBlock {
   readonly data: Uint8Array
 }
 
+/** What the chain through the blocks of a proof or an anchor shows about the proven range. */
+export interface ChainedRange {
+  /** the blocks that have their data */
+  readonly blocks: readonly ChainedBlock[]
+  /** the hash of the block at `to - 1` */
+  readonly lastHash: Uint8Array
+  /** the heights of the records that are marked as erased */
+  readonly erased: readonly Height[]
+  /** the heights of the other records that lack their data */
+  readonly leftOut: readonly Height[]
+}
+
 /**
  * Offsets of a block's fields in a proof. The height is left out, because it follows from the block's position, and so
  * are the high bytes of the timestamp, the sequence and the kind, which are always zero. Then the proof of a record of
@@ -111,16 +123,21 @@ function flaggedLengthOf (fields: Uint8Array): number {
 }
 
 /**
- * Computes the chain through consecutive encoded blocks. Returns those that have their data. @throws
- * {InvalidProofError}
+ * Computes the chain through consecutive encoded blocks. `end` and `hash` are those of the last block, which may come
+ * after the proven range.
+ *
+ * @throws {InvalidProofError}
  */
 export function chainOf (
   { from, to, prevHash }: ProvenRange,
   blocksBytes: Uint8Array,
   segment: SegmentId,
   onHash?: (end: Height, hash: Uint8Array) => void
-): { readonly blocks: ChainedBlock[], readonly end: Height, readonly hash: Uint8Array } {
+): ChainedRange & { readonly end: Height, readonly hash: Uint8Array } {
   const blocks: ChainedBlock[] = []
+  const erased: Height[] = []
+  const leftOut: Height[] = []
+  let lastHash = prevHash
   let hash = prevHash
   let height = from
 
@@ -143,6 +160,10 @@ export function chainOf (
     const header = hashedHeader(fields, height, hasData ? sha256(body) : body, hash)
     hash = sha256(header)
     onHash?.(height + 1, hash)
+    if (height >= to) {
+      continue
+    }
+    lastHash = hash
     if (hasData) {
       blocks.push({
         token: `${segment}.${hashToId(hash)}`,
@@ -151,10 +172,13 @@ export function chainOf (
         producer: header.slice(HASHED.producer, HASHED.producer + PRODUCER_BYTES),
         data: body.subarray(saltBytes)
       })
+    } else if (fields[PROVEN.kind] === BlockKind.data) {
+      const absent = flagged >= LENGTH_ERASED ? erased : leftOut
+      absent.push(height)
     }
   }
 
-  return { blocks, end: height, hash }
+  return { blocks, lastHash, erased, leftOut, end: height, hash }
 }
 
 function take (bytes: Uint8Array, from: number, length: number, height: Height): Uint8Array {

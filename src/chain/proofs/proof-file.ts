@@ -5,7 +5,7 @@
  * differs.
  */
 import { InvalidProofError } from '../../base/errors.js'
-import { concat, fromBase64, fromText, toBase64, toText } from '../bytes.js'
+import { bytesEqual, concat, fromBase64, fromText, toBase64, toText } from '../bytes.js'
 import { firstSegment } from '../seals/seal-chain.js'
 import { hashToId, idToHash } from '../ids.js'
 import { verifyProof } from './proof.js'
@@ -162,42 +162,80 @@ export async function verifyProofFile (
   verify: VerifySignature,
   options: VerifyFileOptions = {}
 ): Promise<Proven> {
-  const bytes = typeof file === 'string' ? fromText(file) : file
-  const proof = parseProof(bytes)
-  const seals = proof.seals.length === 0 ? sealsBefore(options.seals ?? [], proof.receipt.segment) : proof.seals
-  const proven = await verifyProof({ ...proof, seals }, verify, options)
-  checkWritten(bytes, encodeProof(proof))
+  const { proven } = await readProof(typeof file === 'string' ? fromText(file) : file, verify, options)
 
   return proven
 }
 
+/** A proof that was verified, and what it establishes. */
+export interface VerifiedProof {
+  readonly proof: Proof
+  readonly proven: Proven
+}
+
+async function readProof (
+  bytes: Uint8Array,
+  verify: VerifySignature,
+  options: VerifyFileOptions
+): Promise<VerifiedProof> {
+  const parsed = parseProof(bytes)
+  const seals = parsed.seals.length === 0 ? sealsBefore(options.seals ?? [], parsed.receipt.segment) : parsed.seals
+  const proof = { ...parsed, seals }
+  const proven = await verifyProof(proof, verify, options)
+  checkWritten(bytes, encodeProof(parsed))
+
+  return { proof, proven }
+}
+
 /**
- * Verifies a file with one proof, or several side by side if the blocks are too many for one. The blocks of each proof
- * follow on those of the previous one, or on the gap of a recovery. Keeps one proof in memory at a time.
+ * Verifies a file with one proof, or several side by side if the blocks are too many for one. Each proof must continue
+ * the chain of hashes of the previous proof. Keeps one proof in memory at a time. The file is only valid once the
+ * generator has ended.
  *
  * @throws {InvalidProofError} and the errors of `verifyProof`, after yielding the proofs before
  */
 export async function* verifyProofFiles (
   source: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
   verify: VerifySignature,
-  options?: VerifyFileOptions
+  options: VerifyFileOptions = {}
 ): AsyncGenerator<Proven, void, undefined> {
+  for await (const { proven } of readProofs(source, verify, options)) {
+    yield proven
+  }
+}
+
+/** Like `verifyProofFiles`, but also yields the proofs themselves. */
+export async function* readProofs (
+  source: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
+  verify: VerifySignature,
+  options: VerifyFileOptions
+): AsyncGenerator<VerifiedProof, void, undefined> {
   let before: Proven | undefined
 
   for await (const file of filesIn(source)) {
-    const proven = await verifyProofFile(file, verify, options)
-    if (before != null && proven.stream !== before.stream) {
-      throw new InvalidProofError(`it is of stream ${before.stream}, and goes on with ${proven.stream}`)
+    const verified = await readProof(file, verify, options)
+    if (before != null) {
+      checkContinues(before, verified.proven)
     }
-    const end = before?.to
-    const isAfterGap = proven.recoveries.some(each =>
-      each.stream === proven.stream && each.end === end && each.resumeAt === proven.from
-    )
-    if (before != null && proven.from !== end && !isAfterGap) {
-      throw new InvalidProofError(`it goes on at height ${proven.from}, and what is before ends at ${before.to}`)
-    }
-    yield proven
-    before = proven
+    yield verified
+    before = verified.proven
+  }
+}
+
+/** @throws {InvalidProofError} unless the first block of `next` is the block after the last one of `before` */
+function checkContinues (before: Proven, next: Proven): void {
+  if (next.stream !== before.stream) {
+    throw new InvalidProofError(`it is of stream ${before.stream}, and goes on with ${next.stream}`)
+  }
+  // The hashes alone would let the owner of the nodes' keys sign blocks whose heights jump, or repeat earlier ones.
+  const isAfterGap = next.recoveries.some(({ stream, end, resumeAt }) =>
+    stream === next.stream && end === before.to && resumeAt === next.from
+  )
+  if (next.from !== before.to && !isAfterGap) {
+    throw new InvalidProofError(`it goes on at height ${next.from}, and what is before ends at ${before.to}`)
+  }
+  if (!bytesEqual(next.prevHash, before.lastHash)) {
+    throw new InvalidProofError(`from height ${next.from} on, it continues another history than the one before`)
   }
 }
 
@@ -205,7 +243,7 @@ export async function* verifyProofFiles (
  * Splits bytes after each proof: a closing brace at the start of a line occurs only there. Other data is passed on
  * unchanged.
  */
-export async function* filesIn (
+async function* filesIn (
   source: AsyncIterable<Uint8Array> | Iterable<Uint8Array>
 ): AsyncGenerator<Uint8Array, void, undefined> {
   let rest: Uint8Array[] = []

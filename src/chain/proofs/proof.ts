@@ -72,8 +72,21 @@ export interface Proven {
   /** heights of the proven blocks: `[from, to)` */
   readonly from: Height
   readonly to: Height
-  /** the data blocks among the proven ones */
+  /**
+   * the hashes of the blocks at `from - 1` and at `to - 1`, with 32 bytes each. For a survivor, they are those of the
+   * companion
+   */
+  readonly prevHash: Uint8Array
+  readonly lastHash: Uint8Array
+  /** the data blocks among the proven ones, except for those that are erased or left out */
   readonly blocks: readonly ProvenBlock[]
+  /**
+   * the heights of the records in the range that are marked as erased. No hash or signature covers that mark, so the
+   * proof's author can put it on any record
+   */
+  readonly erased: readonly Height[]
+  /** the heights of the other records in the range whose data the proof's author has left out */
+  readonly leftOut: readonly Height[]
   /** the accepted recoveries on which the proof rests, the oldest first */
   readonly recoveries: readonly Recovery[]
   /**
@@ -149,7 +162,7 @@ export async function verifyProof (
   } else {
     await verifySeal(last, own, verify)
   }
-  const blocks = verifyAnchor(proof, proof, receipt, baseHeight)
+  const { blocks, lastHash, erased, leftOut } = verifyAnchor(proof, proof, receipt, baseHeight)
 
   const linking = await confirmStream(stream, proof, verify)
   const recoveries = acceptedRecoveries([...linking, ...proof.seals, ...own == null ? [] : [own]], accepted)
@@ -168,7 +181,11 @@ export async function verifyProof (
     shardCount: shards.length,
     from: proof.from,
     to: proof.to,
+    prevHash: proof.prevHash,
+    lastHash,
     blocks: blocks.map(block => new ProvenBlock(block, settings.content === 'records', last.stream)),
+    erased,
+    leftOut,
     recoveries
   }
 }

@@ -3,6 +3,7 @@ import { blockBytesMaxOf } from '../../client/write/frame-size.js'
 import { resolve } from 'node:path'
 import {
   AckTimeoutError,
+  InvalidArgumentError,
   MalformedRecordError,
   NotAllowedError,
   QuotaError,
@@ -19,7 +20,7 @@ import { defineCommand } from '../command.js'
 import { BlockInput, checkTarget, findSources, InterruptedError } from '../input/input.js'
 import { onePartition, openSelected, partitionOption } from '../options/open-stream.js'
 import { Progress } from '../output/progress.js'
-import { ProofPieces } from '../proofs/proof-pieces.js'
+import { saveProofs } from '../proofs/save-proofs.js'
 import { parseHeader, recordMaker, recordOptions } from '../input/records.js'
 import { formatCount, formatSize } from '../syntax/sizes.js'
 import { ProgressCounter } from '../output/progress-counter.js'
@@ -187,7 +188,6 @@ async function append (client: Client, options: AppendArguments, terminal: Termi
   })
   const close = closerOf(writer, terminal.interrupt, () => tally.blocks)
   const startedAt = performance.now()
-  const pieces = proving == null ? undefined : new ProofPieces(writer, tally)
   let failure: unknown
   const orFail = async (step: () => Promise<void>): Promise<void> => {
     await step().catch((err: unknown) => {
@@ -196,12 +196,7 @@ async function append (client: Client, options: AppendArguments, terminal: Termi
   }
 
   await orFail(async () => {
-    await write(input, toData, writer, tally, pieces)
-  })
-  await orFail(async () => {
-    if (input.taken > 0 || failure == null) {
-      await pieces?.finish()
-    }
+    await write(input, toData, writer, tally)
   })
   await orFail(close)
   progress.stop()
@@ -212,13 +207,19 @@ async function append (client: Client, options: AppendArguments, terminal: Termi
 
   let proven: string | undefined
   await orFail(async () => {
-    if (options.proof != null && proofFile != null && pieces != null && pieces.end > 0 && receipt != null) {
-      await pieces.save(proving!, proofFile)
-      const what = pieces.end > (tally.last ?? 0) ? 'the appended blocks' : `the blocks below height ${pieces.end}`
-      proven = `wrote a proof of ${what} to ${options.proof}, signed by ${
-        formatCount(receipt.signatures.length, 'shard')
-      } in epoch ${receipt.epoch}`
+    if (proving == null || proofFile == null) {
+      return
     }
+    const { first, last, blocks } = tally
+    if (first == null || last == null || receipt == null) {
+      throw new InvalidArgumentError('--proof: there is nothing to prove, because no block was written')
+    }
+    // The writer has verified the receipts of its frames, so these heights have its blocks.
+    const range = { from: first, to: last + 1, producer: writer.producer, blockBytes: input.takenBytes / blocks }
+    await saveProofs(proving, range, proofFile)
+    proven = `wrote a proof of the appended blocks to ${options.proof}, signed by ${
+      formatCount(receipt.signatures.length, 'shard')
+    } in epoch ${receipt.epoch}`
   })
 
   await report({ input, tally, seconds, proven, failure, hasPartitions: stream.partitions.length > 1 }, options, output)
@@ -282,8 +283,7 @@ async function write (
   input: BlockInput,
   toData: ReturnType<typeof recordMaker>,
   writer: Writer,
-  tally: ProgressCounter,
-  pieces: ProofPieces | undefined
+  tally: ProgressCounter
 ): Promise<void> {
   for await (const blocks of input.blocks()) {
     let left = blocks.length
@@ -299,7 +299,6 @@ async function write (
       input.taken -= left // these were never sent
     }
     await tally.room()
-    await pieces?.wrote(blocks)
   }
   await writer.flush()
 }

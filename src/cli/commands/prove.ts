@@ -2,10 +2,11 @@ import { mkdir, readdir, writeFile } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { encodeProof, encodeSeals } from '../../chain/index.js'
 import { InvalidArgumentError } from '../../base/errors.js'
-import { named, textOption } from '../syntax/arguments.js'
+import { named, positionOption, textOption } from '../syntax/arguments.js'
 import { defineCommand } from '../command.js'
 import { archiveOptions, withArchive } from './backup/from-archive.js'
 import { onePartition } from '../options/open-stream.js'
+import { printRange } from '../proofs/print-range.js'
 import { checkToken, logPlace } from '../syntax/place.js'
 import { selectHeaderOption, whereOf } from '../options/record-selection.js'
 import { formatCount } from '../syntax/sizes.js'
@@ -25,6 +26,9 @@ export const command = defineCommand(
         .positional('block', { type: 'string', describe: 'token or height of the block whose proof is printed' })
         .option('record-key', textOption('select the records with this key; the stream needs --key-index'))
         .option('header', selectHeaderOption)
+        .option('from', positionOption('print proofs of all records from here on, for an audit'))
+        .option('until', positionOption('with --from: where to stop; that record is not proven'))
+        .requires('until', 'from').conflicts('from', 'record-key', 'header', 'seals', 'log', 'out')
         .option('seals', {
           type: 'string',
           describe:
@@ -39,7 +43,7 @@ export const command = defineCommand(
         .option(
           'out',
           textOption(
-            'with --record-key or --header: a new or empty directory for a proof of each record, and their seals. With --log: file for the data of the block, whose proof is written to the same name with .tlog-proof'
+            'with --record-key or --header: a new or empty directory for a proof of each record. With --log: file for the data of the block, whose proof is written to the same name with .tlog-proof'
           )
         )
         .requires('log', 'out').requires('record-key', 'out').requires('header', 'out')
@@ -48,10 +52,17 @@ export const command = defineCommand(
         .options(archiveOptions).requires('accept-erased', 'archive'),
     runLocally: given => {
       const isSelection = whereOf(given) != null
-      if (isSelection === (given.block != null)) {
+      const { from, until } = given
+      if ((isSelection || from != null) === (given.block != null)) {
         throw new UsageError(
-          "Name what to prove: either a block's token or height, or --record-key KEY or --header NAME=VALUE"
+          "Name what to prove: either a block's token or height, or --from POSITION, or --record-key KEY or --header NAME=VALUE"
         )
+      }
+      if (from != null) {
+        return withArchive(given, async (archive, context) => {
+          const stream = await archive.openStream(given.stream, { signal: context.terminal.interrupt })
+          await printRange(stream, { from, until }, context)
+        })
       }
       if (isSelection) {
         return undefined
@@ -67,7 +78,13 @@ export const command = defineCommand(
         await print(proof, given.seals, async () => encodeSeals(stream.id, await stream.seals(signal)), context)
       })
     },
-    run: ({ stream: name, block, seals, log, out, recordKey, header }) => {
+    run: ({ stream: name, block, seals, log, out, recordKey, header, from, until }) => {
+      if (from != null) {
+        return async context => {
+          const stream = await context.client.openStream(name, { signal: context.terminal.interrupt })
+          await printRange(onePartition(stream, 'A range'), { from, until }, context)
+        }
+      }
       const where = whereOf({ recordKey, header })
       if (where != null) {
         return async context => {
@@ -111,7 +128,7 @@ export const command = defineCommand(
   }
 )
 
-/** Writes `HEIGHT.json` for each record, and `seals.json`. With partitions, each name begins with the partition. */
+/** Writes `HEIGHT.json` for each record. With partitions, each name begins with the partition. */
 async function proveSelected (
   stream: Stream,
   where: WhereClause,
@@ -123,39 +140,23 @@ async function proveSelected (
   if ((await readdir(directory).catch(() => [])).length > 0) {
     throw new InvalidArgumentError(`--out: the directory ${out} isn't empty. Name a new one`)
   }
-  const { parts } = stream
-  const save = async (partition: number, name: string, bytes: Uint8Array): Promise<string> => {
-    const file = parts.count === 1 ? `${name}.json` : `${partition}-${name}.json`
-    await written('--out', async () => {
-      await mkdir(directory, { recursive: true })
-      await writeFile(resolve(directory, file), bytes)
-    })
-    return file
-  }
 
   const proofs: string[] = []
-  const partitions = new Set<number>()
   for await (const { partition, height } of stream.stream({ where, fresh: true, signal })) {
     const proof = await stream.prove({ partition, height, signal })
-    // The proof of a survivor of a compaction needs its own seals.
-    proofs.push(
-      await save(partition, String(height), encodeProof(proof.compacted == null ? { ...proof, seals: [] } : proof))
-    )
-    partitions.add(partition)
+    const file = stream.parts.count === 1 ? `${height}.json` : `${partition}-${height}.json`
+    await written('--out', async () => {
+      await mkdir(directory, { recursive: true })
+      await writeFile(resolve(directory, file), encodeProof(proof))
+    })
+    proofs.push(file)
   }
   if (proofs.length === 0) {
     throw new Error(`nothing to prove: ${stream.name} has no such records`)
   }
-  const seals: string[] = []
-  for (const number of partitions) {
-    const partition = parts.at(parts.indexOf(number))
-    seals.push(await save(number, 'seals', encodeSeals(partition.id, await partition.seals(0, undefined, signal))))
-  }
-  await output.summary({ directory, proofs, seals }, [
+  await output.summary({ directory, proofs }, [
     `wrote ${formatCount(proofs.length, 'proof')} to ${out}`,
-    `to verify the first: catenary verify-proof ${join(out, proofs[0]!)} --seals ${
-      join(out, seals[0]!)
-    } --stream ${stream.id}`
+    `to verify the first: catenary verify-proof ${join(out, proofs[0]!)} --stream ${stream.id}`
   ])
 }
 

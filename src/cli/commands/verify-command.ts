@@ -4,7 +4,7 @@ import { textOption } from '../syntax/arguments.js'
 import { defineCommand } from '../command.js'
 import { archiveOptions, withArchive } from './backup/from-archive.js'
 import { onePartition } from '../options/open-stream.js'
-import { logPlace } from '../syntax/place.js'
+import { checkToken, logPlace } from '../syntax/place.js'
 import { Progress } from '../output/progress.js'
 import { describeRecovery, recoveryJson } from '../options/recoveries.js'
 import { formatCount, formatSize } from '../syntax/sizes.js'
@@ -19,6 +19,13 @@ export const verifyCommand = defineCommand('verify <stream>', "verify a stream's
   example: 'orders',
   options: cli =>
     withStream(cli)
+      .option('has', {
+        type: 'string',
+        array: true,
+        describe:
+          'token that the stream must contain, such as the one that an earlier check has printed; repeat it for more',
+        coerce: (tokens: string[]) => tokens.map(checkToken)
+      })
       .option('lineage', {
         type: 'boolean',
         default: false,
@@ -36,15 +43,15 @@ export const verifyCommand = defineCommand('verify <stream>', "verify a stream's
       throw new UsageError("--lineage can't be combined with --archive")
     }
     return withArchive(given, async (archive, { terminal, output }) => {
-      await verifyArchived(archive, given.stream, terminal, output)
+      await verifyArchived(archive, given.stream, given.has ?? [], terminal, output)
     })
   },
-  run: ({ stream: name, lineage, log }) => async ({ client, terminal, output }) => {
+  run: ({ stream: name, has = [], lineage, log }) => async ({ client, options, terminal, output }) => {
     const stream = await client.openStream(name, { signal: terminal.interrupt })
     if (log != null) {
       onePartition(stream, 'A transparency log')
     }
-    await verifyAll(stream, terminal, output)
+    await verifyAll(stream, { has, isSigned: options.trust !== 'node' }, terminal, output)
     if (lineage) {
       await verifyPipelines(client, name, terminal, output)
     }
@@ -54,32 +61,75 @@ export const verifyCommand = defineCommand('verify <stream>', "verify a stream's
   }
 })
 
-async function verifyAll (stream: Stream, terminal: Terminal, output: Output): Promise<void> {
+/** What a check of one partition demands, and what it can rely on. */
+interface Check {
+  /** the tokens of `--has`, which may belong to other partitions */
+  readonly has: readonly string[]
+  /** false if the signatures of the seals aren't verified */
+  readonly isSigned: boolean
+}
+
+async function verifyAll (stream: Stream, check: Check, terminal: Terminal, output: Output): Promise<void> {
   const all = []
   for (const partition of stream.partitions) {
-    all.push(await verifyStream(partition, partition.name, terminal, output))
+    all.push(await verifyStream(partition, partition.name, check, terminal, output))
   }
+  demandTokens(stream.name, check.has, all.map(({ result }) => result))
   await output.result(
     stream.partitions.length > 1 ? { partitions: all.map(({ result }) => result) } : all[0]!.result,
     all.map(({ text }) => text).join('\n\n')
   )
 }
 
-async function verifyArchived (archive: Archive, name: string, terminal: Terminal, output: Output): Promise<void> {
+/** @throws unless each token was found in one of the partitions */
+function demandTokens (
+  name: string,
+  tokens: readonly string[],
+  results: ReadonlyArray<Pick<VerifyResult, 'found' | 'trimmed'> & { readonly recoveries: readonly object[] }>
+): void {
+  const missing = tokens.filter(token => !results.some(({ found }) => token in found))
+  if (missing.length === 0) {
+    return
+  }
+  const causes = ['the stream was rewritten or cut off', 'the token is of another stream']
+  if (results.some(({ trimmed }) => trimmed != null)) {
+    causes.push("the record was trimmed or compacted, so that it can't be checked")
+  }
+  if (results.some(({ recoveries }) => recoveries.length > 0)) {
+    causes.push('a recovery has lost the record')
+  }
+
+  throw new Error(
+    `the chain of ${name} doesn't contain ${missing.join(', ')}. Either ${
+      causes.join(', or ')
+    }. To see which part is unchanged, pass only your other tokens`
+  )
+}
+
+async function verifyArchived (
+  archive: Archive,
+  name: string,
+  has: readonly string[],
+  terminal: Terminal,
+  output: Output
+): Promise<void> {
   const { partitions, missing } = await archive.openPartitions(name, { signal: terminal.interrupt })
   const isWhole = partitions.length + missing.length > 1
+  const check = { has, isSigned: true }
   const all = []
   const unproven: string[] = []
   for (const stream of partitions) {
-    const { result, text } = await verifyStream(stream, ownNameOf(stream.settings), terminal, output)
-    const last = result.token == null
-      ? 'it has no data blocks'
-      : `the last block is ${result.token}. Later ones may be missing here, so compare it with a token from elsewhere`
-    all.push({ result, text: `${text}\n${last}` })
+    const { result, text } = await verifyStream(stream, ownNameOf(stream.settings), check, terminal, output)
+    all.push({
+      result,
+      text:
+        `${text}\nnot checked: whether later records are missing here. To check that, pass a recent token: --has <token>`
+    })
     if (isWhole && stream.settings.partition != null && result.partitionOf == null) {
       unproven.push(`nothing here proves that ${stream.name} (${stream.id}) is a partition of this stream`)
     }
   }
+  demandTokens(name, has, all.map(({ result }) => result))
   const notes = [
     ...missing.map(number => `partition ${number} has no objects: it is empty, new, or withheld`),
     ...unproven
@@ -96,16 +146,18 @@ async function verifyArchived (archive: Archive, name: string, terminal: Termina
 }
 
 async function verifyStream<Result extends VerifyResult> (
-  stream: { verify(options: Pick<VerifyOptions, 'signal' | 'onProgress'>): Promise<Result> },
+  stream: { verify(options: Pick<VerifyOptions, 'find' | 'signal' | 'onProgress'>): Promise<Result> },
   name: string,
+  { has, isSigned }: Check,
   terminal: Terminal,
   output: Output
-): Promise<{ result: Omit<Result, 'recoveries'>, text: string }> {
+): Promise<{ result: Omit<Result, 'recoveries'> & { recoveries: object[] }, text: string }> {
   const signal = terminal.interrupt
   const progress = new Progress(terminal, output, 'verified {bar} {percentage}% {value}/{total}', 1)
   const startedAt = performance.now()
 
   const result = await stream.verify({
+    find: has,
     signal,
     onProgress: ({ height, end }) => {
       progress.update(height, end)
@@ -127,7 +179,7 @@ async function verifyStream<Result extends VerifyResult> (
       : [
         `the first ${formatCount(result.trimmed.segments, 'segment was', 'segments were')} ${
           survivors == null ? 'trimmed' : 'compacted'
-        }: verified their seals, and all blocks since height ${result.trimmed.to}`
+        }: verified ${isSigned ? 'their seals, and ' : ''}all blocks since height ${result.trimmed.to}`
       ]),
     ...(survivors == null
       ? []
@@ -139,15 +191,36 @@ async function verifyStream<Result extends VerifyResult> (
     result.genesis
       ? 'the genesis matches the id of the stream'
       : 'no node has the genesis: the first segment could not be checked against the id of the stream',
-    `${formatCount(certificates, 'certificate')}: each seal is signed by a majority of its segment's shards${
-      recoveries.length > 0 ? ', except for these' : ''
-    }`,
+    isSigned
+      ? `${formatCount(certificates, 'certificate')}: each seal is signed by a majority of its segment's shards${
+        recoveries.length > 0 ? ', except for these' : ''
+      }`
+      : "not checked: the nodes' signatures, because of --trust node",
     ...recoveries.map(recovery => `recovery ${describeRecovery(recovery)}`),
     ...(result.erased > 0 ? [`the data of ${formatCount(result.erased, 'block')} was erased`] : []),
-    ...(result.locked ? ['the stream is locked'] : [])
+    ...(result.locked ? ['the stream is locked'] : []),
+    ...tokenLines(result)
   ]
 
   return { result: { ...result, recoveries: recoveries.map(recoveryJson), seconds }, text: lines.join('\n') }
+}
+
+/** Describes how far the earlier tokens show that the history is unchanged, and names the token to keep. */
+function tokenLines ({ found, token }: VerifyResult): string[] {
+  const heights = Object.values(found).sort((a, b) => a - b)
+  const lines: string[] = []
+  if (heights.length === 0) {
+    lines.push('not checked: whether the stream was rewritten. To check that, pass an earlier token: --has <token>')
+  } else {
+    const last = heights.at(-1)!
+    lines.push(`nothing up to a given token was rewritten since you got it. Their heights: ${heights.join(', ')}`)
+    if (token != null && !(token in found)) {
+      lines.push(`not checked: whether records after height ${last} were rewritten`)
+    }
+  }
+  lines.push(token == null ? 'there is no record, and so no token to keep' : `token to keep: ${token}`)
+
+  return lines
 }
 
 async function verifyPublished (

@@ -141,6 +141,8 @@ function identityOf ({ dev, ino }: { readonly dev: number, readonly ino: number 
 export class BlockInput {
   /** number of blocks yielded */
   taken = 0
+  /** bytes of data in all blocks that were yielded */
+  takenBytes = 0
   /** all blocks were yielded */
   isComplete = false
   /** the last line was skipped because it is incomplete */
@@ -191,6 +193,7 @@ export class BlockInput {
       for await (const blocks of pipe(this.#finishedPartOf(source), cut)) {
         begun.count += blocks.length
         this.taken += blocks.length
+        this.takenBytes += blocks.reduce((sum, { length }) => sum + length, 0)
         yield blocks
       }
     }

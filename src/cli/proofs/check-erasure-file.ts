@@ -47,9 +47,13 @@ export async function checkErasureFile (
         statements: proven.statements.map(({ peerId, time }) => ({ peerId, time }))
       }))
     },
-    [`${file} is ${verdict}`, ...isStreamConfirmed ? [] : [unchecked], ...others, ...streams.flatMap(linesOf)].join(
-      '\n'
-    )
+    [
+      `${file} is ${verdict}`,
+      ...isStreamConfirmed ? [] : [unchecked],
+      ...others,
+      ...streams.flatMap(linesOf),
+      "not checked: whether the nodes' statements are true, and whether the data has copies elsewhere"
+    ].join('\n')
   )
   if (missing.size > 0) {
     throw new InvalidProofError(`it lacks ${formatCount(missing.size, 'statement')} of the cluster's nodes`)

@@ -1,16 +1,21 @@
-import { contradictionOf, signedHistoriesOf } from '../../chain/proofs/contradiction.js'
-import { decodeProof, filesIn, verifyProofFile } from '../../chain/proofs/proof-file.js'
+/** The command `verify-proof A B`, which checks that two files of proofs are of the same history. */
+import { chainedHashesOf, contradictionOf, signedHistoriesOf } from '../../chain/proofs/contradiction.js'
+import { readProofs } from '../../chain/proofs/proof-file.js'
 import { InvalidProofError } from '../../base/errors.js'
 import { verifySignature } from '../../transport/signatures.js'
 import { findSources } from '../input/input.js'
-import type { SignedHistory } from '../../chain/proofs/contradiction.js'
-import type { VerifyFileOptions } from '../../chain/index.js'
+import { Coverage, uncheckedStreamLine } from './coverage.js'
+import type { Contradiction, SignedHistory } from '../../chain/proofs/contradiction.js'
+import type { VerifiedProof } from '../../chain/proofs/proof-file.js'
+import type { Height, Proof, VerifyFileOptions } from '../../chain/index.js'
+import type { Source } from '../input/input.js'
 import type { Output, Terminal } from '../output/terminal.js'
 
 /**
- * Verifies two files of proofs. If they contradict each other, prints the nodes that have signed both.
+ * Verifies two files of proofs, and that one of them contains the other's last hash. A hash fixes all blocks before it,
+ * so only that shows a common history. If the files contradict each other, prints the nodes that have signed both.
  *
- * @throws {InvalidProofError} if a file is invalid, or if the files contradict each other
+ * @throws {InvalidProofError} if a file is invalid, or unless the files are known to be of the same history
  */
 export async function compareProofs (
   files: readonly [string, string],
@@ -18,46 +23,134 @@ export async function compareProofs (
   terminal: Terminal,
   output: Output
 ): Promise<void> {
-  const one = await read(files[0], options, terminal)
-  const other = await read(files[1], options, terminal)
+  const sources = await findSources(files, terminal)
+  await using one = new ComparedFile(sources[0]!, options)
+  await using other = new ComparedFile(sources[1]!, options)
+  const contradiction = await readSideBySide(one, other, terminal.interrupt)
   const names = files.join(' and ')
-  const contradiction = contradictionOf(one.histories, other.histories)
+  const isStreamConfirmed = options.stream != null
+  const verdict = `${names} are both ${isStreamConfirmed ? 'valid' : 'consistent'}`
+
   if (contradiction != null) {
     const { segment, height, signers } = contradiction
     await output.result(
       { contradiction },
       [
-        `${names} are both valid, and contradict each other at height ${height} of segment ${segment}`,
+        `${verdict}, and contradict each other at height ${height} of segment ${segment}`,
         ...signers.map(signer => `two histories signed by ${signer}`),
         'Such a key was misused, or its disk was rolled back. Keep both files, and remove the node: catenary node remove NODE --force'
       ].join('\n')
     )
     throw new InvalidProofError(`${names} contradict each other`)
   }
-
-  const [place] = [...one.tokens].find(([place, token]) => (other.tokens.get(place) ?? token) !== token) ?? []
-  if (place != null) {
+  const both = [one, other]
+  const differing = both.find(({ endInOther }) => endInOther === 'differs')
+  if (differing != null) {
     throw new InvalidProofError(
-      `${names} have different blocks at ${place}, in different segments. To name the signers, compare proofs of the first segment that has two seals`
+      `${names} are of different histories, because they have different hashes for height ${
+        differing.coverage.to - 1
+      }. A record up to that height was changed, removed or lost. Keep both files`
     )
   }
-  await output.result({ contradiction: null }, `${names} are both valid, and show no contradiction`)
-}
-
-async function read (
-  file: string,
-  options: VerifyFileOptions,
-  terminal: Terminal
-): Promise<{ readonly histories: SignedHistory[], readonly tokens: Map<string, string> }> {
-  const [source] = await findSources([file], terminal)
-  const histories: SignedHistory[] = []
-  const tokens = new Map<string, string>()
-  for await (const bytes of filesIn(await source!.open())) {
-    terminal.interrupt.throwIfAborted()
-    const { stream, blocks } = await verifyProofFile(bytes, verifySignature, options)
-    histories.push(...signedHistoriesOf(decodeProof(bytes)))
-    blocks.forEach(({ height, token }) => tokens.set(`height ${height} of ${stream}`, token))
+  if (!both.some(({ endInOther }) => endInOther === 'same')) {
+    throw new InvalidProofError(
+      `${names} may be of different histories, because neither contains the other's last hash. Compare the older file with all records since then, which catenary prove --from writes`
+    )
   }
 
-  return { histories, tokens }
+  const sameBelow = Math.min(one.coverage.to, other.coverage.to)
+  await output.result(
+    { contradiction: null, isStreamConfirmed, sameBelow, files: both.map(({ coverage }) => coverage) },
+    [
+      `${verdict}, and have the same history below height ${sameBelow}`,
+      ...isStreamConfirmed ? [] : [uncheckedStreamLine(one.streamName)],
+      ...both.map(({ name, coverage }) => `${name} has ${coverage.describe()}`),
+      ...both.flatMap(({ name, coverage }) => coverage.uncheckedLines(name)),
+      `not checked: whether the history was rewritten from height ${sameBelow} on, and whether records outside these ranges exist`
+    ].join('\n')
+  )
+}
+
+/**
+ * Reads both files to their ends, always continuing with the file that is behind. So proofs of the same heights meet,
+ * although only one proof of each file is in memory. Returns the first contradiction between such proofs.
+ */
+async function readSideBySide (
+  one: ComparedFile,
+  other: ComparedFile,
+  signal: AbortSignal
+): Promise<Contradiction | undefined> {
+  let contradiction: Contradiction | undefined
+  await one.advance()
+  await other.advance()
+
+  for (;;) {
+    signal.throwIfAborted()
+    contradiction ??= contradictionOf(one.histories, other.histories)
+    one.lookForEndIn(other)
+    other.lookForEndIn(one)
+    const [behind, ahead] = one.coverage.to <= other.coverage.to ? [one, other] : [other, one]
+    if (!await behind.advance() && !await ahead.advance()) {
+      return contradiction
+    }
+  }
+}
+
+/** A file of proofs, and what the comparison needs of its current proof. */
+class ComparedFile {
+  readonly name: string
+  readonly coverage = new Coverage()
+  streamName = ''
+  histories: readonly SignedHistory[] = []
+  /** whether the other file contains the last hash of the current proof, or has another hash for that height */
+  endInOther: 'same' | 'differs' | 'unknown' = 'unknown'
+  readonly #proofs: AsyncGenerator<VerifiedProof, void, undefined>
+  #proof: Proof | undefined
+  /** the result of `chainedHashesOf` for the current proof */
+  #hashes = new Map<Height, string>()
+
+  constructor (source: Source, options: VerifyFileOptions) {
+    this.name = source.name
+    this.#proofs = (async function* () {
+      yield* readProofs(await source.open(), verifySignature, options)
+    })()
+  }
+
+  /** Verifies the next proof. At the end of the file, returns false and keeps the last proof. */
+  async advance (): Promise<boolean> {
+    const next = await this.#proofs.next()
+    if (next.done === true) {
+      return false
+    }
+    const { proof, proven } = next.value
+    this.#proof = proof
+    this.#hashes = chainedHashesOf(proof)
+    this.coverage.add(proven)
+    this.streamName = proven.name
+    this.histories = signedHistoriesOf(proof, this.#hashes)
+    this.endInOther = 'unknown'
+
+    return true
+  }
+
+  lookForEndIn (other: ComparedFile): void {
+    const { to, receipt } = this.#proof!
+    const { from, receipt: { stream } } = other.#proof!
+    const lastHash = this.#hashes.get(to)
+    const theirs = other.#hashes.get(to)
+    if (stream !== receipt.stream) {
+      return
+    }
+    // A recovery leaves a gap in the heights. But a proof that begins below the hash that it continues is forged.
+    const isContinued = from >= to && lastHash === other.#hashes.get(from)
+    if (lastHash === theirs || isContinued) {
+      this.endInOther = 'same'
+    } else if (theirs != null) {
+      this.endInOther = 'differs'
+    }
+  }
+
+  async [Symbol.asyncDispose] (): Promise<void> {
+    await this.#proofs.return()
+  }
 }

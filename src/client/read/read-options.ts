@@ -285,6 +285,8 @@ export interface VerifyOptions {
    * is one
    */
   readonly to?: Height | string
+  /** tokens to look for. The result's `found` has those that are in the verified range @internal */
+  readonly find?: readonly string[]
   readonly signal?: AbortSignal | undefined
   readonly onProgress?: ((progress: VerifyProgress) => void) | undefined
 }
@@ -294,6 +296,7 @@ export const VERIFY_OPTIONS = new Options(
   {
     from: place.or('start'),
     to: heightOrToken.notUndefined('verify up to the end'),
+    find: listOf(token).notUndefined('look for no token'),
     signal: abortSignal,
     onProgress: callback()
   } satisfies OptionTable<VerifyOptions>

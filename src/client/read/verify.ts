@@ -4,6 +4,7 @@ import { dataBlocksIn } from './block.js'
 import { resolvePlace } from './place.js'
 import { checkOrder } from './read-options.js'
 import { Reader } from './reader.js'
+import { TokenSearch } from './token-search.js'
 import type { Compacted, Descriptor, Frame, Height, Recovery, StreamId } from '../../chain/index.js'
 import type { VERIFY_OPTIONS } from './read-options.js'
 import type { ReaderContext, ReadPlan } from './read-plan.js'
@@ -45,6 +46,13 @@ export interface VerifyResult {
    * the shards
    */
   readonly recoveries: readonly Recovery[]
+  /**
+   * The token of the last data block in the range, even if its data was erased; undefined if there is none. The token
+   * fixes all blocks before it, so keep it elsewhere to notice later whether the stream was rewritten.
+   */
+  readonly token: string | undefined
+  /** the heights of those tokens of the option `find` that are in the range @internal */
+  readonly found: Readonly<Record<string, Height>>
 }
 
 /** Adds up the counts of several partitions. All other fields are those of the first partition. */
@@ -113,7 +121,7 @@ export async function verifyStream (
   context: ReaderContext,
   options: ReturnType<typeof VERIFY_OPTIONS.of> & { readonly signal: AbortSignal }
 ): Promise<VerifyResult> {
-  const { from, to, signal, onProgress } = options
+  const { from, to, find, signal, onProgress } = options
   const { metadata, stream } = context
   const place = await resolvePlace(metadata, stream, from, signal)
   const last = typeof to === 'string' ? await heightOf(context, to, signal) : undefined
@@ -132,6 +140,7 @@ export async function verifyStream (
   )
   const counts: FrameCounts = { frames: 0, bytes: 0, blocks: { data: 0, seal: 0, producers: 0 }, erased: 0 }
   const segments = new Set<number>()
+  const search = new TokenSearch(find)
   const isConfirmed = context.options.trust === 'majority'
   let end = 0
   let isReached = last == null
@@ -140,6 +149,7 @@ export async function verifyStream (
     // A read by time first reports the height before its first block, so the first batch corrects `start`.
     start = segments.size === 0 ? batch.from : start
     segments.add(batch.number)
+    search.add(batch.segment, batch.frames, batch.from, batch.to)
     for (const frame of batch.frames) {
       countFrame(counts, frame, batch.from, batch.to)
       isReached ||= last != null && hasBlock(frame, last, to as string)
@@ -177,7 +187,9 @@ export async function verifyStream (
     segments: segments.size,
     ...counts,
     certificates: isConfirmed ? counts.blocks.seal + (trimmed?.segments ?? 0) : 0,
-    recoveries: recoveries.filter(recovery => recovery.end <= end)
+    recoveries: recoveries.filter(recovery => recovery.end <= end),
+    token: search.last,
+    found: search.found
   }
 }
 

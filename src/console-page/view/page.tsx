@@ -5,7 +5,7 @@ import { hashOf, placeOf } from './address.js'
 import { ClusterPage, PHONE } from './cluster.js'
 import { Command } from './command.js'
 import { EventsPage } from './events.js'
-import { count, nameKeys, nameNodes, shortPeer } from './format.js'
+import { count, counted, nameKeys, nameNodes, shortPeer } from './format.js'
 import { GroupPage, GroupsPage } from './groups.js'
 import { NodePage } from './node.js'
 import { pinCluster, pinnedCluster } from './pin.js'
@@ -320,30 +320,57 @@ function OtherPage ({ state }: { readonly state: State }): JSX.Element {
 }
 
 function Proof (
-  { proven: { name, reason, stream, from, to, preview }, name: streamName }: {
-    readonly proven: NonNullable<State['proven']>,
-    readonly name: string | undefined
-  }
+  { proven, name: streamName }: { readonly proven: NonNullable<State['proven']>, readonly name: string | undefined }
 ): JSX.Element {
-  return reason == null
-    ? (
-      <p class='banner verified' role='status'>
-        <span>
-          <span aria-hidden='true'>◆</span> <strong>{name} is valid.</strong>{' '}
-          {to - from === 1 ? `Record ${count(from)}` : `Records ${count(from)} to ${count(to - 1)}`} of{' '}
-          {streamName == null
-            ? `stream ${stream}. Compare this id with the one that you expect, because anyone can prove records of their own cluster`
-            : `stream ${streamName}`}: <code>{preview}</code>
-        </span>
-      </p>
-    )
-    : (
+  const { name, reason, stream, records, preview } = proven
+  if (reason != null) {
+    return (
       <p class='banner bad' role='alert'>
         <span>
           <span aria-hidden='true'>✖</span> <strong>{name} is invalid:</strong> {reason}
         </span>
       </p>
     )
+  }
+
+  return (
+    <p class='banner verified' role='status'>
+      <span>
+        <span aria-hidden='true'>◆</span> <strong>{name} is {streamName == null ? 'consistent' : 'valid'}.</strong>{' '}
+        {provenWords(proven)} of stream {streamName ?? stream}
+        {records === 0 ? '' : ': '}
+        {records === 0 ? '' : <code>{preview}</code>}. Not checked:{' '}
+        {uncheckedOf(proven, streamName != null).join('; ')}.
+      </span>
+    </p>
+  )
+}
+
+function provenWords ({ from, to, records }: NonNullable<State['proven']>): string {
+  if (records === 0) {
+    return 'It has no record'
+  }
+
+  return to === from + 1
+    ? `Record ${count(from)}`
+    : `${counted(records, 'record')} at the heights ${count(from)} to ${count(to - 1)}`
+}
+
+/** Returns what a valid file of proofs doesn't show. */
+function uncheckedOf ({ erased, leftOut }: NonNullable<State['proven']>, isStreamKnown: boolean): string[] {
+  const unchecked: string[] = []
+  if (!isStreamKnown) {
+    unchecked.push('whether this is the id that you expect, because anyone can prove records of their own cluster')
+  }
+  if (erased > 0) {
+    unchecked.push(`${counted(erased, 'record')} that the file marks as erased`)
+  }
+  if (leftOut > 0) {
+    unchecked.push(`${counted(leftOut, 'record')} whose data the file leaves out`)
+  }
+  unchecked.push('whether the stream still has this history')
+
+  return unchecked
 }
 
 function verify (files: FileList | null | undefined): void {

@@ -435,13 +435,20 @@ function CheckAll (
   )
 }
 
-function checkWords ({ height, end, isDone, reason, isInvalid, partition }: NonNullable<State['check']>): string {
+function checkWords (check: NonNullable<State['check']>): string {
+  const { height, end, isDone, erased, isTrimmed, reason, isInvalid, partition } = check
   const where = `height ${count(height)}${partition == null ? '' : ` of partition ${partition}`}`
   if (reason != null) {
     return `${isInvalid === true ? '✖ Invalid' : '▲ Could not continue'} after ${where}: ${reason}`
   }
   if (isDone) {
-    return `◆ All records ${partition == null ? `below height ${count(end)}` : 'of all partitions'} are valid.`
+    const range = partition == null ? `below height ${count(end)}` : 'of all partitions'
+    const unchecked = [
+      ...isTrimmed ? ['the records that were trimmed or compacted away'] : [],
+      ...erased > 0 ? [`the data of ${counted(erased, 'erased record')}`] : [],
+      'whether the owner of the nodes has rewritten the stream'
+    ]
+    return `◆ All ${isTrimmed ? 'remaining ' : ''}records ${range} are valid. Not checked: ${unchecked.join('; ')}.`
   }
 
   return `Verifying ${where}`

@@ -17,7 +17,6 @@ import { watchValues } from './table-values.js'
 import { watchWhole } from './whole-watch.js'
 import { ANY_HORIZON } from '../../client/read/stream-reads.js'
 import { PartHandle } from '../../features/pipelines/client/pipeline-handle.js'
-import type { Proven } from '../../chain/index.js'
 import type { FromWorker, FullCheck, Invalid, Lineage, TableValues, ToWorker } from '../messages.js'
 import type { Place, StreamPlace } from '../view/address.js'
 import type { Connected } from './connect.js'
@@ -270,7 +269,7 @@ async function checkAll (name: string): Promise<void> {
   checking.abort()
   checking = new AbortController()
   const { signal } = checking
-  let check: FullCheck = { name, height: 0, end: 0, isDone: false, reason: undefined }
+  let check: FullCheck = { name, height: 0, end: 0, isDone: false, erased: 0, isTrimmed: false, reason: undefined }
   let toldMs = systemClock.nowMs()
   postToPage({ type: 'check', check })
   try {
@@ -278,7 +277,7 @@ async function checkAll (name: string): Promise<void> {
     const { all } = (await openWhole(client, name, signal)).parts
     for (const [index, stream] of all.entries()) {
       check = { ...check, height: 0, end: 0, partition: all.length === 1 ? undefined : index }
-      const { to } = await stream.verify({
+      const { to, erased, trimmed, survivors } = await stream.verify({
         signal,
         onProgress: ({ height, end }) => {
           check = { ...check, height, end }
@@ -288,7 +287,13 @@ async function checkAll (name: string): Promise<void> {
           }
         }
       })
-      check = { ...check, height: to, end: to }
+      check = {
+        ...check,
+        height: to,
+        end: to,
+        erased: check.erased + erased + (survivors?.erased ?? 0),
+        isTrimmed: check.isTrimmed || trimmed != null
+      }
     }
     postToPage({ type: 'check', check: { ...check, isDone: true } })
   } catch (err) {
@@ -328,25 +333,30 @@ async function checkLineage (target: string, name: string): Promise<void> {
   }
 }
 
+/** Verifies all proofs in a file, and only then reports the result. */
 async function verifyFile (name: string, file: Uint8Array): Promise<void> {
-  const result = { type: 'proven', name, reason: undefined, stream: '', from: 0, to: 0, preview: '' } as const
+  const result = { stream: '', from: 0, to: 0, records: 0, erased: 0, leftOut: 0, preview: '' }
+  let reason: string | undefined
   try {
-    let first: Proven | undefined
     for await (const proven of verifyProofFiles([file], verifySignature)) {
-      first ??= proven
-      const { data = new Uint8Array(0) } = first.blocks[0] ?? {}
-      const value = first.content === 'records' && data.length > 0 ? decodeRecord(data).value : data
-      postToPage({
-        ...result,
-        stream: proven.stream,
-        from: first.from,
-        to: proven.to,
-        preview: preview(value ?? new Uint8Array(0))
-      })
+      const [first] = proven.blocks
+      if (result.stream === '') {
+        result.stream = proven.stream
+        result.from = proven.from
+      }
+      if (result.records === 0 && first != null) {
+        const value = proven.content === 'records' ? decodeRecord(first.data).value : first.data
+        result.preview = preview(value ?? new Uint8Array(0))
+      }
+      result.to = proven.to
+      result.records += proven.blocks.length
+      result.erased += proven.erased.length
+      result.leftOut += proven.leftOut.length
     }
   } catch (err) {
-    postToPage({ ...result, reason: (err as Error).message })
+    reason = (err as Error).message
   }
+  postToPage({ type: 'proven', name, reason, ...result })
 }
 
 async function find (token: string): Promise<void> {

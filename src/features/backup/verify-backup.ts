@@ -53,6 +53,11 @@ export interface VerifiedBackup {
   readonly missing: readonly string[]
   /** the blocks that the run lacks, because no node had them */
   readonly holes: readonly BackupHole[]
+  /**
+   * names of the streams whose last records no majority has signed, because they come from the files of stopped nodes.
+   * Only the hashes of those records were verified
+   */
+  readonly unsigned: readonly string[]
   /** why the run may have only some records of a transaction; absent if it has each one completely or not at all */
   readonly torn?: string | undefined
   /** the errors of all streams that are damaged, are missing or have holes; empty if the run is valid and complete */
@@ -97,8 +102,9 @@ export async function verifyBackup (directory: string, options: VerifyBackupOpti
     )
   }
   const moment = errors.length === 0 ? await runs.moment() : undefined
+  const unsigned = [catalog, ...streams].filter(stream => stream.unsigned != null).map(({ name }) => name)
 
-  return { run, moment, cluster, ...countsOf(manifest), bytes, missing, holes, torn, errors }
+  return { run, moment, cluster, ...countsOf(manifest), bytes, missing, holes, unsigned, torn, errors }
 
   /**
    * Returns true if the run was deleted meanwhile, and the newest run has the stream intact or no longer needs it. A

@@ -83,7 +83,7 @@ export const command = defineCommand(
             ).finally(() => {
               progress.stop()
             })
-            const { run, moment, streams, groups, bytes, torn, errors } = verified
+            const { run, moment, streams, groups, bytes, unsigned, torn, errors } = verified
             await output.summary(
               { ...verified, errors: errors.map(({ message }) => message) },
               [
@@ -93,9 +93,10 @@ export const command = defineCommand(
                   formatCount(groups, 'group')
                 }, ${formatSize(bytes)}; ${
                   errors.length === 0
-                    ? `everything is valid${key == null ? '' : `, and ${key} can restore it`}`
+                    ? `its hashes and signatures are valid${key == null ? '' : `, and ${key} can restore it`}`
                     : `${formatCount(errors.length, 'problem')}, so it can't be restored completely`
-                }`
+                }`,
+                ...uncheckedLines(directory, unsigned, key != null)
               ]
             )
             if (errors.length > 0) {
@@ -253,4 +254,20 @@ async function backUpData (
   if (report.missingCells.length > 0 || holes.some(({ name }) => !archived.includes(name))) {
     throw new Error(`Run ${run} is incomplete. If another node is left, add its directory and repeat this`)
   }
+}
+
+/** Returns what `backup verify` doesn't show. */
+function uncheckedLines (directory: string, unsigned: readonly string[], hasKey: boolean): string[] {
+  const lines: string[] = []
+  if (unsigned.length > 0) {
+    lines.push(`not checked: the last records of ${unsigned.join(', ')}, which no majority of the nodes has signed`)
+  }
+  if (!hasKey) {
+    lines.push('not checked: whether your recovery key can restore it. To check that, pass --key FILE')
+  }
+  lines.push(
+    `not checked: other runs, and whether records were rewritten, or stripped of their data. To check a stream: catenary stream verify STREAM --archive ${directory} --has TOKEN`
+  )
+
+  return lines
 }

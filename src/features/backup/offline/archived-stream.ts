@@ -9,7 +9,7 @@ import {
   StreamUnavailableError,
   TrimmedError
 } from '../../../base/errors.js'
-import { abortSignal, callback, Options, whole } from '../../../base/options.js'
+import { abortSignal, callback, listOf, Options, whole } from '../../../base/options.js'
 import { countOf, joined } from '../../../chain/heights.js'
 import {
   anchorEndOf,
@@ -31,6 +31,7 @@ import { HEIGHTS_AHEAD_MAX, mayBeTime, timeAsHeightError, timestampOf } from '..
 import { lossBefore } from '../../../client/read/resumed-read.js'
 import { proofBlocksOf } from '../../../client/read/proof-blocks-of.js'
 import { checkedRange, checkOrder, checkStart, READ_TABLE } from '../../../client/read/read-options.js'
+import { TokenSearch } from '../../../client/read/token-search.js'
 import { countSurvivors } from '../../../client/read/verify.js'
 import { height, pastTime, place, token } from '../../../client/validators.js'
 import { SealWalk } from '../../../protocols/directory/seal-walk.js'
@@ -68,7 +69,11 @@ import type { AuthorOptions, AuthorsOption } from '../../../client/authors/autho
 
 export type ArchivedReadOptions = Pick<ReadOptions, 'from' | 'after' | 'until' | 'limit' | 'signal'> & AuthorOptions
 export type ArchivedProveOptions = Pick<ProveOptions, 'height' | 'count' | 'signal'>
-export type ArchivedVerifyOptions = Pick<VerifyOptions, 'onProgress' | 'signal'>
+
+export interface ArchivedVerifyOptions extends Pick<VerifyOptions, 'onProgress' | 'signal'> {
+  /** as for a cluster's stream @internal */
+  readonly find?: readonly string[]
+}
 
 export interface ArchivedVerifyResult extends VerifyResult {
   /**
@@ -103,7 +108,11 @@ const PROVE_OPTIONS = new Options(
 )
 const VERIFY_OPTIONS = new Options(
   'verify',
-  { onProgress: callback(), signal: abortSignal } satisfies OptionTable<ArchivedVerifyOptions>
+  {
+    find: listOf(token).notUndefined('look for no token'),
+    onProgress: callback(),
+    signal: abortSignal
+  } satisfies OptionTable<ArchivedVerifyOptions>
 )
 const NEVER = new AbortController().signal
 
@@ -258,6 +267,16 @@ export class ArchivedStream {
     return await unlessAborted(this.#heightAt(timestampOf(pastTime.needed.check(time, 'heightAt: time'))), signal)
   }
 
+  /** Converts a position to a height, as `from` of a read does. @internal */
+  async heightOf (position: From, { signal }: CallOptions = {}): Promise<Height> {
+    return await unlessAborted(this.#heightOf(place.needed.check(position, 'heightOf: position')), signal)
+  }
+
+  /** Returns the height below which the stream is compacted; undefined if it was never compacted. @internal */
+  async compaction (): Promise<{ readonly horizon: Height } | undefined> {
+    return this.#newest.descriptor.compacted == null ? undefined : { horizon: this.#kept.height }
+  }
+
   /**
    * Creates a proof of the block with a token, or of blocks at heights, like `prove` of a cluster's stream. It contains
    * at most the blocks of one segment, and is verified before it is returned.
@@ -304,11 +323,13 @@ export class ArchivedStream {
    * that a compaction has kept.
    */
   async verify (options: ArchivedVerifyOptions = {}): Promise<ArchivedVerifyResult> {
-    const { onProgress, signal } = VERIFY_OPTIONS.of(options)
+    const { find, onProgress, signal } = VERIFY_OPTIONS.of(options)
     const seals = this.#seals
     const { damage } = this.#parts.source
     const kept = this.#kept
-    let tally: Tally = { data: 0, seal: 0, producers: 0, frames: 0, bytes: 0, erased: 0, last: undefined }
+    let tally: Tally = { data: 0, seal: 0, producers: 0, frames: 0, bytes: 0, erased: 0 }
+    const found: Record<string, Height> = {}
+    let last: string | undefined
     for (let number = 0; number < this.#count; number++) {
       signal?.throwIfAborted()
       if (number < kept.number) {
@@ -318,22 +339,28 @@ export class ArchivedStream {
       const stored = await this.#stored(number)
       const before = tally
       let erased: HeightRange[] = []
+      let search = new TokenSearch(find)
+      // The check of a segment may begin again, and what it has reported so far is then void.
       await stored.verify(() => {
         tally = { ...before }
         erased = []
+        search = new TokenSearch(find)
         return frames => {
-          addTo(tally, frames, stored.described)
+          addTo(tally, frames)
+          search.add(stored.described.segment, frames, 0, stored.receipt.end)
           erased = erased.concat(frames.flatMap(frame => erasedRanges(frame)))
           onProgress?.({ height: frames.at(-1)!.end, end: this.end, bytes: tally.bytes })
         }
       }, signal)
       await this.#checkErased(joined(erased))
       tally.erased += countOf(erased)
+      Object.assign(found, search.found)
+      last = search.last ?? last
     }
     if (damage != null) {
       throw damage
     }
-    const { frames, bytes, erased, last, ...blocks } = tally
+    const { frames, bytes, erased, ...blocks } = tally
     const { compacted } = this.#newest.descriptor
     const link = await findPartitionLink(this.#parts, { seals, receipt: this.#last?.receipt })
 
@@ -353,7 +380,8 @@ export class ArchivedStream {
       erased,
       certificates: seals.length,
       recoveries: [...link?.seals ?? [], ...seals].flatMap(seal => recoveryOf(seal) ?? []),
-      token: last
+      token: last,
+      found
     }
   }
 
@@ -657,19 +685,14 @@ export class ArchivedStream {
   }
 }
 
-interface Tally extends Record<keyof typeof BlockKind | 'frames' | 'bytes' | 'erased', number> {
-  /** the token of the last data block */
-  last: string | undefined
-}
+type Tally = Record<keyof typeof BlockKind | 'frames' | 'bytes' | 'erased', number>
 
-function addTo (tally: Tally, frames: readonly Frame[], { segment }: DescribedSegment): void {
+function addTo (tally: Tally, frames: readonly Frame[]): void {
   for (const frame of frames) {
     tally[BlockKind[frame.kind] as keyof typeof BlockKind] += frame.count
     tally.frames++
     tally.bytes += frame.length
   }
-  const data = frames.findLast(({ kind }) => kind === BlockKind.data)
-  tally.last = data == null ? tally.last : `${segment}.${hashToId(data.lastHash)}`
 }
 
 /** Returns the heights of those blocks in a batch that lack their data, and are below the height `below`. */

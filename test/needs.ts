@@ -22,6 +22,7 @@ const TOOLS = {
   kcat: 'apt-get install kcat',
   OpenSSL: 'apt-get install openssl',
   PostgreSQL: 'apt-get install postgresql',
+  'psycopg for Python': 'apt-get install python3-psycopg',
   Python: 'apt-get install python3',
   rclone: CONDA,
   SeaweedFS: CONDA,

@@ -35,19 +35,23 @@ type Header struct {
 	Value []byte `json:"value"`
 }
 
-// Verify returns the proven records. The id of the stream, which covers its partitions, and those of recoveries must
-// come from a source that you trust.
-func Verify(file []byte, streamID string, recoveries ...string) (records []Record, err error) {
+// Absent counts the records in a proof's range that lack their data. No hash covers the reason.
+type Absent struct{ Erased, LeftOut int }
+
+// Verify returns the proven records, and counts those without data. It doesn't check their authors' signatures. The id
+// of the stream, which covers its partitions, and those of recoveries must come from a source that you trust.
+func Verify(file []byte, streamID string, recoveries ...string) (records []Record, absent Absent, err error) {
 	defer func() {
 		if problem := recover(); problem != nil { // a failed check, or a length beyond the input
-			records, err = nil, fmt.Errorf("the proof is invalid: %v", problem)
+			records, absent, err = nil, Absent{}, fmt.Errorf("the proof is invalid: %v", problem)
 		}
 	}()
 	var p proof
-	check(json.Unmarshal(file, &p) == nil && p.Version == 4, "it is malformed, or has another version")
+	check(json.Unmarshal(file, &p) == nil && p.Version == 4, "it is malformed, has several proofs, or another version")
 	expected, c := id(streamID), follow(p.sealed, recoveries)
+	check(bytes.Equal(id(p.Receipt.Segment), c.last.id), "its seals don't lead to its receipt. Prove without --seals")
 	c.checkCertificate(p.Receipt, c.last)
-	blocks := p.blocks(c.last.number(fieldBaseHeight))
+	blocks, absent := p.blocks(c.last.number(fieldBaseHeight))
 	if p.Compacted != nil {
 		companion := c.stream
 		c = follow(*p.Compacted, recoveries)
@@ -71,7 +75,7 @@ func Verify(file []byte, streamID string, recoveries ...string) (records []Recor
 			records = append(records, Record{b.height, nil, []Header{}, b.data})
 		}
 	}
-	return records, nil
+	return records, absent, nil
 }
 
 // The numbers of the fields in descriptor.proto.
@@ -89,10 +93,10 @@ type signature struct {
 }
 
 type certificate struct {
-	Hash, Root string
-	Epoch, End uint64
-	Signatures []signature
-	Recovered  bool
+	Segment, Hash, Root string
+	Epoch, End          uint64
+	Signatures          []signature
+	Recovered           bool
 }
 
 type seal struct {
@@ -255,7 +259,7 @@ type block struct {
 }
 
 // blocks returns those that have their data, if the chain through all of them leads to the receipt.
-func (p proof) blocks(base uint64) (blocks []block) {
+func (p proof) blocks(base uint64) (blocks []block, absent Absent) {
 	hash, end, r := id(p.PrevHash), p.From, p.Receipt
 	for rest := p.Blocks; len(rest) > 0; end++ {
 		var head, body []byte
@@ -269,6 +273,11 @@ func (p proof) blocks(base uint64) (blocks []block) {
 		} else {
 			body, rest = take(rest, 32)
 		}
+		if isRecord := head[34] == 1 && end < p.To; isRecord && flags == 1 {
+			absent.LeftOut++
+		} else if isRecord && flags == 2 {
+			absent.Erased++
+		}
 		hash = sum(body, head[:23], []byte{0}, u64(end), head[23:30], []byte{0, head[34], 0, 0, 0}, u64(length)[:4], hash)
 	}
 	check(base <= p.From && p.From <= p.To && p.To <= end && end <= r.End && base < end, "its range is wrong")
@@ -278,7 +287,7 @@ func (p proof) blocks(base uint64) (blocks []block) {
 		index, last := end/16-base/16-1, r.End/16-base/16-1
 		check(end%16 == 0 && bytes.Equal(root(hash, index, last, p.Path), id(r.Root)), "its path is wrong")
 	}
-	return blocks
+	return blocks, absent
 }
 
 // root computes the root of a tree as in RFC 9162, given the indexes of a leaf and of the last one.
@@ -410,8 +419,9 @@ func main() {
 		file, err = io.ReadAll(os.Stdin)
 	}
 	var records []Record
+	var absent Absent
 	if err == nil {
-		records, err = Verify(file, os.Args[1], os.Args[2:]...)
+		records, absent, err = Verify(file, os.Args[1], os.Args[2:]...)
 	}
 	if err == nil {
 		err = json.NewEncoder(os.Stdout).Encode(records)
@@ -420,4 +430,10 @@ func main() {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
+	fmt.Fprintf(os.Stderr, summary, len(records), absent.Erased, absent.LeftOut)
 }
+
+const summary = `valid: %d with data, %d marked as erased, %d left out
+not checked: the records without data, the rest of the stream, and whether its owner has rewritten it
+not checked: the signatures of the records' authors
+`

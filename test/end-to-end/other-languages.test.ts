@@ -13,11 +13,14 @@ import { KAFKA } from '../../src/features/kafka/wire/errors.js'
 import { freePorts } from '../../src/node/start/free-ports.js'
 import { verifySignature } from '../chain/examples.js'
 import { answerTo, VECTORS_FILE } from '../chain/proof-vectors.js'
+import { SignedStream } from '../chain/signed-stream.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
 import { RawClient } from '../features/kafka/raw-client.js'
-import { lacks, needs } from '../needs.js'
+import { needs } from '../needs.js'
+import { pythonWith } from '../python.js'
 import { makeKey, peerIdOf } from '../../src/transport/keys.js'
 import type { Client, Stream, StreamSettings } from '../../src/api/surface.js'
+import type { Proof } from '../../src/chain/index.js'
 import type { ProofVector } from '../chain/proof-vectors.js'
 
 const FOLDER = dirname(VECTORS_FILE)
@@ -36,8 +39,22 @@ async function run (program: string, ...args: string[]): Promise<string> {
   return (await promisify(execFile)(program, args, { cwd: FOLDER })).stdout
 }
 
-function pythonWith (modules: string): string | undefined {
-  return ['/usr/bin/python3', 'python3'].find(python => spawnSync(python, ['-c', `import ${modules}`]).status === 0)
+/** Checks what a verifier prints about a proof that leaves out records, one without its seals, and two proofs. */
+async function expectSummaries (program: string, ...args: string[]): Promise<void> {
+  const stream = new SignedStream()
+  stream.append(['zero'])
+  await stream.seal([0, 1, 2])
+  stream.append(['two', 'three', 'four'])
+  const proof = await stream.proof(2, 3)
+  const reportOn = (...proofs: Proof[]): string => {
+    const input = Buffer.concat(proofs.map(encodeProof))
+    const { status, stderr } = spawnSync(program, [...args, stream.stream], { cwd: FOLDER, input, encoding: 'utf8' })
+    return `${status} ${stderr}`
+  }
+
+  expect(reportOn({ ...proof, to: 5 })).to.match(/^0 valid: 1 with data, 0 marked as erased, 2 left out\nnot checked: /)
+  expect(reportOn({ ...proof, seals: [] })).to.match(/^1 .* Prove without --seals/)
+  expect(reportOn(proof, await stream.proof(3, 4))).to.match(/^1 .*several proofs/)
 }
 
 describe('the test vectors of proofs', () => {
@@ -52,9 +69,15 @@ describe('the test vectors of proofs', () => {
   })
 
   it('get them from the example in Python', async function () {
-    const python = pythonWith('cryptography') ?? lacks(this, 'cryptography for Python')
+    const python = pythonWith(this, 'cryptography')
 
     expectAnswers(JSON.parse(await run(python, '-B', '-c', ANSWER_IN_PYTHON)) as unknown[])
+  })
+
+  it('make the example in Python say what a proof lacks, or why it needs another program', async function () {
+    const python = pythonWith(this, 'cryptography')
+
+    await expectSummaries(python, '-B', 'verify.py')
   })
 
   it('get them from the example in Go', async function () {
@@ -67,6 +90,7 @@ describe('the test vectors of proofs', () => {
         const { status, stdout } = spawnSync(program, [stream, ...recoveries], { input: proof, encoding: 'utf8' })
         return status === 1 ? 'invalid' : JSON.parse(stdout) as unknown
       }))
+      await expectSummaries(program)
     } finally {
       await rm(folder, { recursive: true })
     }
@@ -153,7 +177,7 @@ describe('the proofs that Kafka clients get', () => {
   })
 
   it('are fetched and verified by the example with confluent-kafka', async function () {
-    const python = pythonWith('confluent_kafka, cryptography') ?? lacks(this, 'confluent-kafka for Python')
+    const python = pythonWith(this, 'confluent_kafka', 'cryptography')
     const { name, id } = await create('orders')
 
     expect(await run(python, '-B', 'kafka_proof.py', `127.0.0.1:${port}`, name, id))
@@ -161,7 +185,7 @@ describe('the proofs that Kafka clients get', () => {
   })
 
   it('name the author of a record that the example with confluent-kafka has signed', async function () {
-    const python = pythonWith('confluent_kafka, cryptography') ?? lacks(this, 'confluent-kafka for Python')
+    const python = pythonWith(this, 'confluent_kafka', 'cryptography')
     const stream = await create('signed', { requireSignatures: true })
     const other = await create('copied')
     const keyFile = join(cluster.dir, 'author.key')

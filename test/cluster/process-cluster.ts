@@ -19,6 +19,8 @@ export interface ProcessOptions {
   readonly preload?: URL
   /** returns the zone of node `index` @default none */
   readonly zone?: (index: number) => string
+  /** lets the nodes serve Kafka clients @default false */
+  readonly hasKafka?: boolean
   /** further options of `catenary node` @default none */
   readonly settings?: readonly string[]
 }
@@ -37,7 +39,7 @@ export class ProcessCluster extends Cluster<TestnetNode> {
 
   static async start (
     nodes: number,
-    { isOptimized = false, preload, zone, settings = [] }: ProcessOptions = {}
+    { isOptimized = false, preload, zone, hasKafka = false, settings = [] }: ProcessOptions = {}
   ): Promise<ProcessCluster> {
     const dir = await mkdtemp(join(tmpdir(), 'catenary-processes-'))
     const plain = isOptimized ? [] : UNOPTIMIZED
@@ -49,6 +51,7 @@ export class ProcessCluster extends Cluster<TestnetNode> {
         await startTestnet({
           nodes,
           data: dir,
+          kafka: hasKafka,
           settings: () => settings,
           command: () => command
         })
@@ -61,6 +64,11 @@ export class ProcessCluster extends Cluster<TestnetNode> {
 
   get nodes (): readonly TestnetNode[] {
     return this.#testnet.nodes
+  }
+
+  /** each `HOST:PORT` that serves Kafka clients */
+  get kafkaServers (): readonly string[] {
+    return this.#testnet.kafkaServers
   }
 
   node (index: number): TestnetNode {

@@ -89,7 +89,7 @@ describe('the names in the documents', () => {
     const options = new Set([...(await reference()).match(/--[a-z-]+/g)!, '--help', '--version'])
     const exists = (name: string): boolean => options.has(name) || options.has(name.replace('--no-', '--'))
 
-    expect(missing(forUsers, /(?<!^(?:npm|helm|kubectl|kafka-\S+) .*)(?<![\w-])(--[a-z][a-z-]*)/g, exists))
+    expect(missing(forUsers, /(?<!^(?:npm|python3|helm|kubectl|kafka-\S+) .*)(?<![\w-])(--[a-z][a-z-]*)/g, exists))
       .to.deep.equal([])
   })
 

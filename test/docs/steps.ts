@@ -1,6 +1,7 @@
 /**
- * Reads a learning page as a list of steps. A `js` block is a program, whose first line is a comment with the name of
- * its file. In a `console` block, `$ ` begins a command, `^C` stops the testnet, and all other lines are output.
+ * Reads a learning page as a list of steps. A `js` or `python` block is a program, whose first line is a comment with
+ * the name of its file. In a `console` block, `$ ` begins a command, `^C` stops the testnet, and all other lines are
+ * output.
  */
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -20,6 +21,11 @@ export function stepsOf (page: string): Step[] {
       const name = /^\/\/ ([\w-]+\.mjs)\n/.exec(code!)?.[1]
       const isRun = text.includes(`\n$ node ${name}`) || text.includes(`import('./${name}')`)
       expect(isRun, `${page} runs ${name}`).to.equal(true)
+      return [{ kind: 'file', name: name!, text: code! }]
+    }
+    if (language === 'python') {
+      const name = /^# ([\w-]+\.py)\n/.exec(code!)?.[1]
+      expect(text, `${page} runs ${name}`).to.include(`\n$ python3 ${name}`)
       return [{ kind: 'file', name: name!, text: code! }]
     }
     if (language === 'console') {

@@ -10,17 +10,28 @@ import type { Readable } from 'node:stream'
 
 const ROOT = join(import.meta.dirname, '../../..')
 const HTTP_ADDRESS = 'localhost:4437'
+const KAFKA_ADDRESS = '127.0.0.1:9092'
 
 type Shell = ChildProcessByStdio<null, Readable, null>
+
+/** What a page needs besides Catenary. */
+export interface OtherTools {
+  /** the program that runs for `python3` */
+  readonly python?: string
+  /** further variables of the environment */
+  readonly env?: Readonly<Record<string, string>>
+}
 
 /** A temporary project in which Catenary is installed, with one terminal for the testnet and one for all else. */
 export class UserProject {
   readonly #folder: string
+  readonly #tools: OtherTools
   #testnet: { readonly shell: Shell, readonly closed: Promise<unknown> } | undefined
   /** differs from the usual address if another test's testnet has that port */
   #httpAddress = HTTP_ADDRESS
+  #kafkaAddress = KAFKA_ADDRESS
 
-  static async create (): Promise<UserProject> {
+  static async create (tools: OtherTools = {}): Promise<UserProject> {
     const folder = await mkdtemp(join(tmpdir(), 'catenary-project-'))
     await mkdir(join(folder, 'node_modules'))
     await symlink(ROOT, join(folder, 'node_modules/catenary'))
@@ -28,11 +39,12 @@ export class UserProject {
       await symlink(join(ROOT, 'node_modules', name), join(folder, 'node_modules', name))
     }
 
-    return new UserProject(folder)
+    return new UserProject(folder, tools)
   }
 
-  private constructor (folder: string) {
+  private constructor (folder: string, tools: OtherTools) {
     this.#folder = folder
+    this.#tools = tools
   }
 
   async save (name: string, text: string): Promise<void> {
@@ -44,9 +56,10 @@ export class UserProject {
    * succeeds, or prints an error of Catenary, which the page then has to show.
    */
   async enter (line: string): Promise<string> {
-    if (line === 'npx catenary testnet') {
+    if (line.startsWith('npx catenary testnet')) {
       const output = await this.#startTestnet(line)
       this.#httpAddress = /http:\/\/([\d.:]+)\/v1/.exec(output)?.[1] ?? HTTP_ADDRESS
+      this.#kafkaAddress = /bootstrap\.servers=([\d.:]+)/.exec(output)?.[1] ?? KAFKA_ADDRESS
       return output
     }
     // A broken command may wait forever, and must not outlive the tests.
@@ -95,12 +108,14 @@ export class UserProject {
    */
   #spawn (line: string, timeout?: number): Shell {
     const node = `"${process.execPath}" ${WITHOUT_ADDON.join(' ')}`
+    const { python = 'python3', env } = this.#tools
     const script = line.replace(/^node /, `${node} `)
       .replace(/^curl /, 'curl --no-progress-meter ').replace(HTTP_ADDRESS, this.#httpAddress)
+      .replace(/^python3 /, `${python} `).replace(KAFKA_ADDRESS, this.#kafkaAddress)
       .replaceAll('npx catenary ', `${node} node_modules/catenary/dist/src/bin/catenary.js `)
     const shell = spawn('sh', ['-c', `exec 2>&1; ${script}`], {
       cwd: this.#folder,
-      env: { PATH: process.env.PATH, HOME: this.#folder, NODE_COMPILE_CACHE: join(this.#folder, '.cache') },
+      env: { ...env, PATH: process.env.PATH, HOME: this.#folder, NODE_COMPILE_CACHE: join(this.#folder, '.cache') },
       stdio: ['ignore', 'pipe', 'inherit'],
       timeout
     })

@@ -4,12 +4,17 @@ import { join } from 'node:path'
 import { expect } from 'chai'
 import { expectOutput, stepsOf } from '../docs/steps.js'
 import { UserProject } from '../docs/user-project.js'
-import { needs } from '../needs.js'
+import { Postgres } from '../faults/postgres.js'
+import { lacks, needs } from '../needs.js'
+import { pythonWith } from '../python.js'
 
 const learn = (...names: string[]): string[] => names.map(name => `docs/learn/${name}.md`)
+/** This page also needs PostgreSQL and Python. */
+const AUDIT_TRAIL = learn('audit-trail')
 /** The pages that a reader follows in one project. The first of each starts the testnet. */
 const PROJECTS = [
   ['README.md'],
+  AUDIT_TRAIL,
   learn('service'),
   learn('tutorial'),
   learn('tour', 'partitions', 'tables', 'event-sourcing', 'transactions')
@@ -25,14 +30,22 @@ describe('the learning pages', () => {
   for (const pages of PROJECTS) {
     describe(`from ${pages[0]} on`, () => {
       let project: UserProject | undefined
+      let postgres: Postgres | undefined
 
       before(async function () {
         needs(this, 'a Unix shell')
         needs(this, 'curl')
-        project = await UserProject.create()
+        if (pages === AUDIT_TRAIL) {
+          const python = pythonWith(this, 'psycopg', 'confluent_kafka', 'cryptography')
+          postgres = await Postgres.start() ?? lacks(this, 'PostgreSQL')
+          project = await UserProject.create({ python, env: postgres.env })
+        } else {
+          project = await UserProject.create()
+        }
       })
       after(async () => {
         await project?.remove()
+        await postgres?.stop()
       })
 
       for (const page of pages) {

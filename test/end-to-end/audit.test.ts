@@ -332,6 +332,7 @@ describe('the audit of a range', () => {
       .to.deep.equal([`The file is invalid: it rests on the recovery ${recovery}, which isn't accepted`])
     expect(await catenary(`verify-proof kept.json restored.proofs --stream ${stream.id} --recovery ${recovery}`))
       .to.contain('same history').and.contain('24 records with data')
+    expect(await refusal(`prove restored --from ${resumeAt - 1}`)).to.contain('LostBlocks')
     expect(await catenary(`stream verify restored --has ${kept.token}`)).to.contain(`Their heights: ${kept.height}\n`)
 
     await catenary('backup after-restore')

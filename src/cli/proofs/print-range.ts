@@ -15,7 +15,6 @@ const ASSUMED_BLOCK_BYTES = 128 * 1024
 interface RangeSource extends ProvingStream {
   readonly name: string
   heightOf(position: From, options: CallOptions): Promise<Height>
-  batches(options: CallOptions & { readonly from: From, readonly limit: number }): AsyncGenerator<unknown>
   compaction(options: CallOptions): Promise<{ readonly horizon: Height } | undefined>
 }
 
@@ -67,12 +66,6 @@ async function heightsOf (
   { from, until }: Positions,
   signal: AbortSignal
 ): Promise<{ readonly from: Height, readonly to: Height }> {
-  if (from !== 'start' && typeof from !== 'number') {
-    // For a trimmed token or time, `heightOf` returns the first height that is kept, while a read fails.
-    const read = stream.batches({ from, limit: 1, signal })
-    await read.next()
-    await read.return(undefined)
-  }
   const compaction = from === 'start' ? await stream.compaction({ signal }) : undefined
   const first = compaction?.horizon ?? await stream.heightOf(from, { signal })
   const end = await stream.heightOf('end', { signal })

@@ -39,6 +39,7 @@ export interface StoreOptions<T = unknown> {
   readonly encode?: ((result: T) => unknown) | undefined
   /**
    * With `input`, the handle stores each valid value as it was passed, including the fields that the schema removes.
+   * That needs a Standard Schema: a plain function is refused.
    *
    * @default 'result'
    */
@@ -83,6 +84,11 @@ export function valueTypeOf (call: string, options: { readonly [Name in keyof Va
   const store = storeOption.check(options.store, `${call}: store`)
   if (encode != null && store === 'input') {
     throw new InvalidArgumentError(`${call}: encode has no effect with store: 'input'. Pass only one of them`)
+  }
+  if (store === 'input' && !('~standard' in schema)) {
+    throw new InvalidArgumentError(
+      `${call}: store: 'input' can't be used with a plain function as the schema, because a function that returns its errors would let every value pass. Pass the validator's schema object, or leave the option out`
+    )
   }
 
   return { schema, encode, store }

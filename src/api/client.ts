@@ -71,7 +71,7 @@ export class Client extends CoreClient<Stream> {
     settings: StreamSettings,
     options: CreateStreamOptions & StoreOptions<T> & { readonly schema: StandardSchema<T, In> }
   ): Promise<Stream<T, In>>
-  /** Creates a stream, by default of records, with a schema whose values are written and read as `T`. */
+  /** Creates a stream with a schema whose values are written and read as `T`. */
   override createStream<T> (
     name: string,
     settings: StreamSettings,
@@ -90,9 +90,8 @@ export class Client extends CoreClient<Stream> {
     if (!isTyped(options)) {
       return super.createStream(name, settings, options)
     }
-    const withContent = { ...settings, content: settings?.content ?? 'records' }
 
-    return openTyped('createStream', options, async others => await super.createStream(name, withContent, others))
+    return openTyped('createStream', options, async others => await super.createStream(name, settings, others))
   }
 
   /** the cluster's unfinished transactions */

@@ -216,7 +216,7 @@ export class CoreStream<T = unknown, In = InputOf<T>> {
    * @throws {DeadlineError} if no acknowledgement arrived in time; the block may have been written
    * @throws {InvalidArgumentError} if the data can't be written, or an option is invalid
    * @throws {SchemaError} if the stream is typed, and its schema refuses the value
-   * @throws {MalformedRecordError} if the stream contains records, and the data isn't one
+   * @throws {MalformedRecordError} if the stream refuses the record, as a compacted stream does without a key
    * @throws {StreamLockedError} {@link NotAllowedError} {@link TooLargeError} {@link StreamUnavailableError}
    */
   append (data: DataOf<In>, options?: StreamAppendOptions): Promise<StreamAppendResult>

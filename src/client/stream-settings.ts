@@ -60,8 +60,9 @@ export interface StreamSettings {
    */
   readonly compression?: Compression | undefined
   /**
-   * `bytes`: a block holds arbitrary bytes; `records`: it has a key, headers and a value, which groups and tools
-   * understand. It never changes @default 'bytes', or 'records' with `keyIndex`
+   * With `records`, each record has a value, and may have a key, headers and an id. With `bytes`, it has only its
+   * data, so the stream refuses keys, ids, signatures and the erasure of a key. The setting never changes.
+   * @default 'records'
    */
   readonly content?: Content | undefined
   /**
@@ -92,8 +93,8 @@ export interface StreamSettings {
    */
   readonly idWindowMs?: number | undefined
   /**
-   * Makes the stream refuse records without a valid signature. Clients then sign by default. It implies
-   * `content: 'records'`, and can't be changed later.
+   * Makes the stream refuse records without a valid signature. Clients then sign by default. It needs
+   * the content `records`, and can't be changed later.
    * @default false
    */
   readonly requireSignatures?: boolean
@@ -242,7 +243,8 @@ export function resolveSettings (
   } = STREAM_SETTINGS.of(
     settings
   )
-  const { content = keyIndex || requireSignatures ? 'records' : 'bytes' } = resolved
+  const holdsData = kindOf(name).holds === 'data'
+  const { content = holdsData ? 'records' : 'bytes' } = resolved
   const compact = compacting === false ? undefined : resolveCompact(compacting)
   streamName.check(name, 'createStream: name')
   const obstacle = (partitions > 1 ? whyNotPartitions(name, partitions) : undefined) ??
@@ -270,7 +272,7 @@ export function resolveSettings (
     ...indexedHeaders.length > 0 ? { indexedHeaders } : {},
     ...compact == null ? {} : { compact },
     ...partitions > 1 ? { partitions } : {},
-    ...erasable && kindOf(name).holds === 'data' ? { erasable } : {},
+    ...erasable && holdsData ? { erasable } : {},
     admins,
     ...kept
   }

@@ -39,6 +39,11 @@ export class ProvenBlock implements ChainedBlock {
     return new Date(this.timestamp / 1000)
   }
 
+  /** Returns the data, or a record's value, which is empty for a tombstone. */
+  bytes (): Uint8Array {
+    return this.#value() ?? new Uint8Array()
+  }
+
   /** Returns the data, or a record's value, as text. @throws {InvalidArgumentError} if it isn't UTF-8 */
   text (): string {
     return textOfPart(this.#value(), this.height)

@@ -3,13 +3,15 @@
  * knowing the application. `docs/reference/formats.md` describes the bytes.
  */
 import { MalformedRecordError } from '../../base/errors.js'
-import { bytesEqual, concat, fromText, toText } from '../bytes.js'
+import { allocateShared, bytesEqual, concat, fromText, toText } from '../bytes.js'
 import { ID_HEADER } from './record-id.js'
 import { sha256 } from '../platform/sha256.js'
 
 /** bits of the attributes */
 const NO_VALUE = 1
 const HAS_TIME = 2
+/** the bytes before the value in a record that has only a value: the attributes, no key, and no headers */
+const VALUE_AT = 3
 const TIME_BYTES = 6
 const TIME_END = 2 ** (8 * TIME_BYTES)
 const VARINT_BYTES_MAX = 5
@@ -66,6 +68,34 @@ export function encodeRecord ({ key, headers, value, time }: StreamRecord): Uint
   }
 
   return concat(parts)
+}
+
+/**
+ * Encodes a record that has only a value, several times as fast as `encodeRecord`. A small result shares its buffer
+ * with other arrays, so it should be released soon.
+ *
+ * @internal
+ */
+export function encodeValue (value: Uint8Array): Uint8Array {
+  const record = allocateShared(VALUE_AT + value.length)
+  record[0] = 0
+  record[1] = 0
+  record[2] = 0
+  record.set(value, VALUE_AT)
+
+  return record
+}
+
+/**
+ * Returns only the value of a record, which aliases the record; undefined for a tombstone.
+ *
+ * @throws {MalformedRecordError} as `decodeRecord`
+ * @internal
+ */
+export function valueOfRecord (bytes: Uint8Array): Uint8Array | undefined {
+  const hasOnlyValue = bytes[0] === 0 && bytes[1] === 0 && bytes[2] === 0
+
+  return hasOnlyValue ? bytes.subarray(VALUE_AT) : decodeRecord(bytes).value
 }
 
 /**

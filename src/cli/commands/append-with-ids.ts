@@ -2,6 +2,7 @@
 import { inParallel } from '../../base/in-parallel.js'
 import { formatCount } from '../syntax/sizes.js'
 import { ID_LENGTH_MAX } from '../../client/write/write-options.js'
+import { asStored } from '../../client/write/block-data.js'
 import type { AppendOptions, Stream } from '../../api/surface.js'
 import type { Output } from '../output/terminal.js'
 
@@ -34,7 +35,7 @@ export async function appendWithIds (
       records,
       IN_FLIGHT,
       async ({ data, number }) =>
-        await stream.append(data, { id: number === 1 ? id : `${id}/${number}`, ack, sign, signal })
+        await stream.append(asStored(data), { id: number === 1 ? id : `${id}/${number}`, ack, sign, signal })
     )
     count += results.length
     repeated += results.filter(result => result.repeated).length

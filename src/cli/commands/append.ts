@@ -28,6 +28,7 @@ import { UnfinishedError } from '../output/unfinished-error.js'
 import { UsageError } from '../syntax/usage-error.js'
 import { signOption } from '../options/authors.js'
 import { appendWithIds, FIRST_ID_LENGTH_MAX } from './append-with-ids.js'
+import { asStored } from '../../client/write/block-data.js'
 import type { AckedFrame, Client, Writer } from '../../api/surface.js'
 import type { RecordOptions } from '../input/records.js'
 import type { Output, Terminal } from '../output/terminal.js'
@@ -42,8 +43,13 @@ export const command = defineCommand('append <stream> [files..]', 'append lines 
       .option('binary', {
         type: 'boolean',
         default: false,
-        describe: 'read raw blocks, each preceded by its length (4 bytes, little-endian), as printed by read --binary'
+        describe: 'read values that are each preceded by their length (4 bytes, little-endian), instead of lines'
       })
+      .option('encoded', {
+        type: 'boolean',
+        describe: 'with --binary: read whole records, with their keys and headers, from read --binary --encoded'
+      })
+      .requires('encoded', 'binary')
       .option('crlf', {
         type: 'boolean',
         default: false,
@@ -101,7 +107,7 @@ export const command = defineCommand('append <stream> [files..]', 'append lines 
       )
     }
     return async ({ client, options: { timeoutMs: deadlineMs }, terminal, output }) => {
-      const source = { files, binary, crlf, skip: skipLines }
+      const source = { files, binary, encoded: given.encoded, crlf, skip: skipLines }
       const records = { keySeparator, headers, tombstones, id, sign }
       const writing = { ack, compression, lingerMs, deadlineMs }
       await append(client, { name, partition, tokens, proof, ...source, ...records, ...writing }, terminal, output)
@@ -117,6 +123,8 @@ interface AppendArguments extends RecordOptions {
   /** files to read; standard input if there are none */
   readonly files: readonly string[]
   readonly binary: boolean
+  /** true if the binary input has encoded records, and not values */
+  readonly encoded?: boolean
   /** remove the carriage return at the end of each line */
   readonly crlf: boolean
   /** lines or records to skip at the start */
@@ -145,7 +153,7 @@ const NOTHING_WRITTEN = [
 ]
 
 /**
- * Appends lines, or raw blocks that are preceded by their lengths. If it is interrupted, it writes what it has read,
+ * Appends lines, or binary values that are preceded by their lengths. If it is interrupted, it writes what it has read,
  * and reports how much that was.
  */
 async function append (client: Client, options: AppendArguments, terminal: Terminal, output: Output): Promise<void> {
@@ -160,7 +168,7 @@ async function append (client: Client, options: AppendArguments, terminal: Termi
   })
   const proving = proofFile == null ? undefined : onePartition(stream, 'A proof')
   const { settings } = stream
-  const toData = options.binary ? (data: Uint8Array) => data : recordMaker(settings, options)
+  const toData = options.encoded === true ? (data: Uint8Array) => data : recordMaker(settings, options)
   const input = inputOf(sources, options, blockBytesMaxOf(settings), interrupt, output)
   if (options.id != null) {
     await appendWithIds(stream, input.blocks(), { ...options, id: options.id, toData }, interrupt, output)
@@ -289,7 +297,7 @@ async function write (
     let left = blocks.length
     try {
       for (const line of blocks) {
-        const hasRoom = writer.write(toData(line))
+        const hasRoom = writer.write(asStored(toData(line)))
         left--
         if (!hasRoom) {
           await writer.drained()

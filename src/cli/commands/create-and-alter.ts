@@ -71,7 +71,7 @@ const retention = {
 }
 
 export const createCommand = defineCommand('create <name>', 'create a stream', {
-  example: 'orders --content records --partitions 4 --retention 7d',
+  example: 'orders --partitions 4 --retention 7d',
   options: cli =>
     withCompact(cli)
       .positional('name', {

@@ -77,8 +77,13 @@ export function readingCommand (words: string, describe: string, follow: boolean
         .option('binary', {
           type: 'boolean',
           default: false,
-          describe: 'print raw blocks, each preceded by its length (4 bytes, little-endian)'
+          describe: 'print the values as they are, each preceded by its length (4 bytes, little-endian)'
         })
+        .option('encoded', {
+          type: 'boolean',
+          describe: 'with --binary: print whole records, with their keys and headers, for append --binary --encoded'
+        })
+        .requires('encoded', 'binary')
         .option('format', textOption(`format of a line: ${FORMAT_WORDS}`, checkFormat)),
     runLocally: given => {
       checkOutput(given)
@@ -101,7 +106,7 @@ export function readingCommand (words: string, describe: string, follow: boolean
 }
 
 /** How blocks are printed. */
-type OutputArguments = Pick<ReadArguments, 'tokens' | 'binary' | 'format'>
+type OutputArguments = Pick<ReadArguments, 'tokens' | 'binary' | 'encoded' | 'format'>
 
 function checkOutput ({ tokens, binary, format, json }: OutputArguments & { readonly json: boolean }): void {
   if (format != null && tokens) {
@@ -138,6 +143,7 @@ interface ReadArguments {
   readonly limit: number
   readonly tokens: boolean
   readonly binary: boolean
+  readonly encoded?: boolean
   /** how each block is printed, as `parseFormat` has it */
   readonly format?: string
   readonly follow: boolean
@@ -291,7 +297,7 @@ async function endOfOne (stream: Stream, { startedAtMs, interrupt: signal }: Ter
 
 function format (
   block: StreamBlock,
-  { tokens, binary }: OutputArguments,
+  { tokens, binary, encoded }: OutputArguments,
   isRecord: boolean,
   isJson: boolean,
   parts: Uint8Array[]
@@ -304,9 +310,10 @@ function format (
     parts.push(Buffer.from(`${block.token}\t`))
   }
   if (binary) {
+    const data = encoded === true ? block.data : valueOf(block, isRecord)
     const length = Buffer.alloc(4)
-    length.writeUInt32LE(block.data.length)
-    parts.push(length, block.data)
+    length.writeUInt32LE(data.length)
+    parts.push(length, data)
   } else {
     parts.push(valueOf(block, isRecord), NEWLINE)
   }

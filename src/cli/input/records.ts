@@ -1,6 +1,6 @@
 /** Records on the command line: how lines are converted to records, and how records are printed. */
 import { InvalidArgumentError, MalformedRecordError } from '../../base/errors.js'
-import { decodeRecord, encodeRecord } from '../../chain/index.js'
+import { encodeRecord, encodeValue, valueOfRecord } from '../../chain/index.js'
 import { textOption } from '../syntax/arguments.js'
 import { UsageError } from '../syntax/usage-error.js'
 import type { Settings } from '../../chain/index.js'
@@ -47,12 +47,15 @@ export function recordMaker (
   if (content !== 'records') {
     if (keySeparator != null || headers.length > 0 || tombstones) {
       throw new InvalidArgumentError(
-        `${name} is a stream of bytes: --key-separator, --header and --tombstones require one created with --content records`
+        `${name} is a stream of bytes: --key-separator, --header and --tombstones require a stream of records. Create one without --content bytes`
       )
     }
     return data => data
   }
 
+  if (keySeparator == null && headers.length === 0 && !tombstones && compact == null) {
+    return encodeValue
+  }
   const separator = keySeparator == null ? undefined : Buffer.from(keySeparator)
   const all = headers.map(([name, value]) => ({ name, value: Buffer.from(value) }))
   encodeRecord({ headers: all }) // reports invalid headers before anything is read
@@ -133,7 +136,7 @@ export function parseFormat (format: string): Part {
 
 /** Returns the part of a block that is printed by default. */
 export function valueOf ({ data }: Pick<StreamBlock, 'data'>, isRecord: boolean): Uint8Array {
-  return isRecord ? decodeRecord(data).value ?? Buffer.alloc(0) : data
+  return isRecord ? valueOfRecord(data) ?? Buffer.alloc(0) : data
 }
 
 /** Returns the text if it is a valid format. @throws {UsageError} */

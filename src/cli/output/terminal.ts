@@ -154,8 +154,8 @@ async function roomIn (stream: Writable): Promise<void> {
 
 /** Returns advice on how to resolve an error. */
 function adviceOn (err: unknown): string[] {
-  if (err instanceof InvalidArgumentError && err.message.endsWith("content: 'records'")) {
-    return ['on the command line: catenary stream create NAME --content records']
+  if (err instanceof InvalidArgumentError && err.message.endsWith("without content: 'bytes'")) {
+    return ['on the command line: catenary stream create NAME, without --content bytes']
   }
   if (!(err instanceof StreamNotFoundError)) {
     return []

@@ -171,7 +171,7 @@ async function readBackFrom (
     for await (const batch of stream.frames({ node: node.peerId, signal })) {
       for (const block of batch.blocks()) {
         const line = lines[readBack++]
-        matched += line != null && equals(line, block.data) ? 1 : 0
+        matched += line != null && equals(line, block.bytes()) ? 1 : 0
       }
     }
 

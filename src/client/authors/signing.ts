@@ -35,7 +35,7 @@ export function canSign (signer: Signer): boolean {
 
 export function needsRecords (option: string, stream: string): InvalidArgumentError {
   return new InvalidArgumentError(
-    `${option}: a signature is a header of a record, but ${stream} holds bytes. Create the stream with content: 'records'`
+    `${option}: a signature is a header of a record, but ${stream} holds bytes. Create a stream without content: 'bytes'`
   )
 }
 

@@ -101,8 +101,9 @@ export class Partitions {
   prepare (given: unknown): BlockData {
     const { connector: { tracer }, options } = this.context
     const data = this.untyped(given)
+    const isTraced = tracer != null && options.traceHeaders && this.first.settings.content === 'records'
 
-    return tracer != null && options.traceHeaders ? withTraceHeaders(data, tracer) : data
+    return isTraced ? withTraceHeaders(data, tracer) : data
   }
 
   get schema (): Schema | undefined {

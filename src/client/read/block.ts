@@ -1,4 +1,4 @@
-import { authorOf, BlockKind, decodeDescriptor, erasedRanges, FrameBlock, hashToId } from '../../chain/index.js'
+import { authorOf, BlockKind, decodeDescriptor, erasedRanges, FrameBlock, hashToId, valueOfRecord } from '../../chain/index.js'
 import {
   appendableRecordOf,
   jsonOfValue,
@@ -130,6 +130,14 @@ export class StreamBlock<V = unknown> extends FrameBlock {
   }
 
   /**
+   * Returns the bytes that were appended as the record's value, which are empty for a tombstone. They share memory with
+   * `data`, which in a stream of records has the key and the headers too.
+   */
+  bytes (): Uint8Array {
+    return this.valueBytes ?? new Uint8Array()
+  }
+
+  /**
    * Returns the data as text. In a stream of records, it returns the record's value, which is empty for a tombstone.
    *
    * @throws {InvalidArgumentError} if the data isn't UTF-8
@@ -173,7 +181,7 @@ export class StreamBlock<V = unknown> extends FrameBlock {
   }
 
   /**
-   * Decodes the key, headers and value of a block in a stream with `content: 'records'`. They share memory with `data`.
+   * Decodes the key, headers and value of a block in a stream of records. They share memory with `data`.
    *
    * @throws {MalformedRecordError} in a stream of bytes
    */
@@ -203,7 +211,7 @@ export class StreamBlock<V = unknown> extends FrameBlock {
 
   /** the value that the producer wrote; undefined for a tombstone @internal */
   get valueBytes (): Uint8Array | undefined {
-    return isOfRecords(this.#descriptorBytes) ? this.record().value : this.data
+    return isOfRecords(this.#descriptorBytes) ? valueOfRecord(this.data) : this.data
   }
 }
 
@@ -244,11 +252,16 @@ export function settingsOf (descriptorBytes: Uint8Array | undefined): Settings |
 }
 
 function descriptorOf (descriptorBytes: Uint8Array | undefined): Descriptor | undefined {
-  if (descriptorBytes != null && !decoded.has(descriptorBytes)) {
-    decoded.set(descriptorBytes, decodeDescriptor(descriptorBytes))
+  if (descriptorBytes == null) {
+    return undefined
+  }
+  let descriptor = decoded.get(descriptorBytes)
+  if (descriptor == null) {
+    descriptor = decodeDescriptor(descriptorBytes)
+    decoded.set(descriptorBytes, descriptor)
   }
 
-  return descriptorBytes == null ? undefined : decoded.get(descriptorBytes)
+  return descriptor
 }
 
 function isOfRecords (descriptorBytes: Uint8Array | undefined): boolean {

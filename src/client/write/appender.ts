@@ -185,7 +185,7 @@ export class Appender<W extends Appending, R> {
     if (id != null) {
       if (!hasRecords) {
         throw new InvalidArgumentError(
-          "append: an id is a header of a record, but the stream holds bytes. Create the stream with content: 'records'"
+          "append: an id is a header of a record, but the stream holds bytes. Create a stream without content: 'bytes'"
         )
       }
       blocks[0] = withId(blocks[0]!, id)

@@ -1,18 +1,19 @@
 /** The types of data that can be written as one block. */
-import { checkRecord, encodeRecord, fromText } from '../../chain/index.js'
+import { checkRecord, encodeRecord, encodeValue, fromText } from '../../chain/index.js'
 import { shown } from '../../base/options.js'
 import { InvalidArgumentError } from '../../base/errors.js'
 import type { Content } from '../../chain/index.js'
 
 /**
  * A block's data: the bytes of any view or buffer, as they are in memory, or text, as UTF-8. Other values are rejected,
- * and so is text that UTF-8 can't represent.
+ * and so is text that UTF-8 can't represent. In a stream of records, bytes and text become the value of a record that
+ * has no key and no headers.
  */
 export type BlockData = string | ArrayBufferView | ArrayBufferLike | RecordData
 
 type Bytes = string | ArrayBufferView | ArrayBufferLike
 
-/** A record for a stream with `content: 'records'`. Text is written as UTF-8. */
+/** A record with its parts, which a stream with `content: 'bytes'` refuses. Text is written as UTF-8. */
 export interface RecordData {
   /** the record's key. A record without a key differs from a record with an empty key */
   readonly key?: Bytes | undefined
@@ -53,6 +54,20 @@ export function json (value: unknown): string {
   return text
 }
 
+class StoredData {
+  constructor (readonly bytes: Uint8Array) {}
+}
+
+/**
+ * Marks bytes that already have the form in which their stream stores them. A stream of records then takes them as an
+ * encoded record, and not as a value.
+ *
+ * @internal
+ */
+export function asStored (bytes: Uint8Array): BlockData {
+  return new StoredData(bytes) as BlockData
+}
+
 /** Converts data to the bytes that the stream's content type requires. */
 export type ToBytes = (data: BlockData) => Uint8Array
 
@@ -76,10 +91,13 @@ function otherBytes (data: unknown): Uint8Array {
     }
     return fromText(data)
   }
+  if (data instanceof StoredData) {
+    return data.bytes
+  }
 
   if (isRecordData(data)) {
     throw new InvalidArgumentError(
-      "data is a record, but the stream holds bytes. To write records, create the stream with content: 'records'"
+      "data is a record, but the stream holds bytes. To write records, create a stream without content: 'bytes'"
     )
   }
 
@@ -116,30 +134,30 @@ function fieldsOf (data: unknown): string[] {
     : Object.keys(data)
 }
 
+/** Returns true for text and bytes, which a stream of records takes as a value. */
+export function isValueData (data: unknown): data is Bytes {
+  return typeof data === 'string' || ArrayBuffer.isView(data) || isArrayBuffer(data)
+}
+
 /**
- * Encodes a record, or checks one that is already encoded.
+ * Encodes a record or a value, or checks a record that is already encoded.
  *
  * @throws {InvalidArgumentError} {@link MalformedRecordError}
  */
 function recordBytesOf (data: BlockData): Uint8Array {
+  if (data instanceof StoredData) {
+    checkRecord(data.bytes)
+    return data.bytes
+  }
+  if (isValueData(data)) {
+    return encodeValue(bytesOf(data))
+  }
   if (!isRecordData(data)) {
     const unknown = fieldsOf(data).find(name => !RECORD_FIELDS.includes(name))
-    if (unknown != null) {
-      throw new InvalidArgumentError(
-        `data: unknown field ${unknown} in a record: expected ${RECORD_FIELDS.join(', ')}. ` +
-          'To store an object, pass { value: JSON.stringify(object) }'
-      )
-    }
-    if (!ArrayBuffer.isView(data) && !isArrayBuffer(data)) {
-      throw new InvalidArgumentError(
-        `data is ${
-          typeof data === 'string' ? 'text' : shown(data)
-        }, and the stream is one of records: give { value } or { key, value }`
-      )
-    }
-    const bytes = bytesOf(data)
-    checkRecord(bytes)
-    return bytes
+    const problem = unknown == null
+      ? `data is ${shown(data)}, not text, bytes or a record such as { key, value }`
+      : `data: unknown field ${unknown} in a record: expected ${RECORD_FIELDS.join(', ')}`
+    throw new InvalidArgumentError(`${problem}. To store it as JSON, pass json(data)`)
   }
 
   const part = (value: unknown, name: string): Uint8Array | undefined => {

@@ -1,13 +1,16 @@
-import { isRecordData, writtenHeadersOf } from './block-data.js'
+import { isRecordData, isValueData, writtenHeadersOf } from './block-data.js'
 import type { Tracer } from '../../base/tracer.js'
 import type { BlockData, HeaderData } from './block-data.js'
 
 /** A record with one of these headers stays as it is: it has a trace, or more headers would break its signature. */
 const FINAL_HEADERS = new Set(['traceparent', 'catenary-signature'])
 
-/** Adds the W3C headers of the current span to a record. Data that is already encoded stays as it is. */
+/** Adds the W3C headers of the current span to a record or a value. An encoded record stays as it is. */
 export function withTraceHeaders (data: BlockData, tracer: Tracer): BlockData {
   const added = tracer.headers()
+  if (added != null && isValueData(data)) {
+    return { headers: added, value: data }
+  }
   if (added == null || !isRecordData(data)) {
     return data
   }

@@ -523,7 +523,6 @@ async function openTarget ({ target, source, streams }: DeadLettersOptions, sign
   const { replication, writers, readers, admins } = source.settings
 
   const opened = await openOrCreate(streams, target, {
-    content: 'records',
     replication,
     // The target gets the highest size limit, because a copy needs room for its additional headers.
     blockBytesMax: LARGE_BLOCK_BYTES_MAX,

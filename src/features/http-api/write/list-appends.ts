@@ -15,6 +15,7 @@ import { ANY_HORIZON } from '../../../client/read/stream-reads.js'
 import { HttpError } from '../problem.js'
 import { findLoss } from '../../../client/read/resumed-read.js'
 import { COUNT_HEADER } from './batch.js'
+import { asStored } from '../../../client/write/block-data.js'
 import type { Height, StreamId, StreamRecord } from '../../../chain/index.js'
 import type { CoreStream, StreamAppendOptions } from '../../../client/core-stream.js'
 import type { Partition } from '../../../client/partition.js'
@@ -98,8 +99,9 @@ async function appendForClient (
 ): Promise<ListAppendResult> {
   // The node must not sign for its clients, which the library would do for a stream that requires signatures.
   const options = { ...given, sign: false }
+  const list = blocks.map(asStored)
   try {
-    return await stream.append(blocks, options)
+    return await stream.append(list, options)
   } catch (err) {
     // The node's writer fails once if a recovery has lost its earlier records, which usually belong to other requests.
     if (!(err instanceof LostBlocksError)) {
@@ -108,7 +110,7 @@ async function appendForClient (
     if (earlier?.partition === err.stream && recoveryAround([err], earlier.end) != null) {
       throw new HttpError(503, err)
     }
-    return await stream.append(blocks, options)
+    return await stream.append(list, options)
   }
 }
 

@@ -174,7 +174,7 @@ class Batcher {
   #plainBytes ({ key, headers, value }: StreamRecord): Uint8Array {
     if (key != null || headers.length > 0 || value == null || this.#request.headers.id != null) {
       throw new InvalidArgumentError(
-        'the stream holds plain bytes, so it has no keys, headers, tombstones or ids. Create it with --content records'
+        'the stream holds plain bytes, so it has no keys, headers, tombstones or ids. Create a stream without --content bytes'
       )
     }
 

@@ -359,7 +359,6 @@ function settingsOf (name: string, configs: Configs, replication: number, peer: 
     blockBytesMax: LARGE_BLOCK_BYTES_MAX,
     placedKeys: false, // a key may be in any partition, because Kafka Streams places its changelogs' records itself
     replication,
-    content: 'records',
     admins: adminsFor(peer)
   }, peer)
 }

@@ -2,7 +2,7 @@
 import { InvalidArgumentError } from '../../../base/errors.js'
 import { bytesEqual, idOfRecord } from '../../../chain/index.js'
 import { partitionOfRecord, partitionOfSequence } from '../../../chain/records/partitioner.js'
-import { bytesFor } from '../../../client/write/block-data.js'
+import { asStored, bytesFor } from '../../../client/write/block-data.js'
 import { copiedRecord } from '../../../client/write/copied-record.js'
 import { changedCopyOf, untypedDataOf } from '../../../client/write/typed-values.js'
 import type { Settings } from '../../../chain/index.js'
@@ -63,7 +63,9 @@ export function routeInto (
     if (mapped == null) {
       return undefined
     }
-    checkMapped(mapped, block, source, target)
+    if (source.settings.content === 'records' && isDataOf(block, mapped)) {
+      mapped = wholeRecordOf(block, source, target)
+    }
     if (schemas.target != null && map != null) {
       mapped = untypedDataOf(schemas.target, mapped, content)
     } else if (schemas.target != null && block.valueBytes != null) {
@@ -103,18 +105,15 @@ type Described = { readonly settings: Pick<Settings, 'name' | 'content' | 'place
  * record's value is copied. A tombstone has no value, so copying it into a stream of bytes stops the pipeline.
  */
 function copyBetween ({ settings: source }: Described, { settings: target }: Described): MapBlock {
-  if (source.content === target.content || (source.content !== 'records' && target.content !== 'records')) {
+  if (source.content !== 'records' || target.content === 'records') {
     return ({ data }) => data
-  }
-  if (target.content === 'records') {
-    return ({ data }) => ({ value: data })
   }
 
   return block => {
     const { value } = block.record()
     if (value == null) {
       throw new InvalidArgumentError(
-        `block ${block.height} of ${source.name} is a tombstone, which ${target.name}, a stream of bytes, can't hold: write to a stream with content records, or give a map that handles tombstones`
+        `block ${block.height} of ${source.name} is a tombstone, which ${target.name}, a stream of bytes, can't hold: write to a stream of records, or give a map that handles tombstones`
       )
     }
     return value
@@ -136,28 +135,24 @@ function typedCopyOf (
   return source.settings.content === 'records' ? { ...block.record(), value } : { value }
 }
 
+/** Returns true if a map has returned `block.data` unchanged. */
+function isDataOf ({ data }: StreamBlock, mapped: BlockData): boolean {
+  return ArrayBuffer.isView(mapped) && mapped.buffer === data.buffer && mapped.byteOffset === data.byteOffset &&
+    mapped.byteLength === data.byteLength
+}
+
 /**
- * Catches a common mistake: a map that returns `block.data` unchanged, although only one of the two streams has
- * records. The target would misread these bytes.
+ * Returns an encoded record as the data for its copy, so that it doesn't become the value of another record.
  *
- * @throws {InvalidArgumentError} with the remedy
+ * @throws {InvalidArgumentError} if the target is a stream of bytes, whose readers would misread the encoding
  */
-function checkMapped (
-  data: BlockData,
-  block: StreamBlock,
-  { settings: source }: Described,
-  { settings: target }: Described
-): void {
-  const isRecord = source.content === 'records'
-  if (isRecord === (target.content === 'records') || !ArrayBuffer.isView(data)) {
-    return
-  }
-  const { buffer, byteOffset, byteLength } = block.data
-  if (data.buffer === buffer && data.byteOffset === byteOffset && data.byteLength === byteLength) {
+function wholeRecordOf (block: StreamBlock, { settings: source }: Described, target: Described): BlockData {
+  const { name, content } = target.settings
+  if (content !== 'records') {
     throw new InvalidArgumentError(
-      isRecord
-        ? `the map returned a record of ${source.name} in its encoded form, and ${target.name} is a stream of bytes: return block.record().value`
-        : `the map returned the bytes of a block, and ${target.name} is a stream of records: return { value: block.data }`
+      `the map returned a record of ${source.name} in its encoded form, and ${name} is a stream of bytes: return block.record().value`
     )
   }
+
+  return asStored(block.data)
 }

@@ -6,7 +6,7 @@ import { concat, decodeRecord, fromText, sha256, toHex, toText } from '../../../
 import { closeLimit } from '../../../client/closing.js'
 import { partitionOfKey } from '../../../chain/records/partitioner.js'
 import { recordKey } from '../../../client/validators.js'
-import { bytesFor } from '../../../client/write/block-data.js'
+import { asStored, bytesFor } from '../../../client/write/block-data.js'
 import { checkUpdate } from '../../../client/write/typed-values.js'
 import { checkCondition } from '../../../client/write/write-options.js'
 import { blocksOfPage, KeyFinder } from '../../../client/read/key-finder.js'
@@ -458,7 +458,7 @@ function repeatOf ({ token, height, timestamp }: IdConflictError): AppendResult 
  * Appends a record. It takes no signal, because later calls must wait for the outcome even if this call was aborted.
  */
 async function append (part: Part, turn: Turn, data: Uint8Array, options: AppendOptions): Promise<AppendResult> {
-  return await turn.send('write', async () => await part.appender.append(data, options))
+  return await turn.send('write', async () => await part.appender.append(asStored(data), options))
 }
 
 /**

@@ -421,7 +421,8 @@ export class SelectorConflictError extends CatenaryError {
 }
 
 /**
- * An earlier record within the stream's window has the same id, but another key or value. Or the new record is signed,
+ * An earlier record within the stream's window has the same id, but another key, value or indexed header, or it
+ * begins another list. Or the new record is signed,
  * and the earlier one isn't. Nothing was written. The fields give the position of that earlier record.
  */
 export class IdConflictError extends CatenaryError {
@@ -433,7 +434,7 @@ export class IdConflictError extends CatenaryError {
   }
   constructor (readonly token: string, readonly height: number, readonly timestamp: number) {
     super(
-      `The record at height ${height} has the same id, but another key or value, or it lacks a signature. Give each record an id of its own`
+      `The record at height ${height} has the same id, but another key, value or indexed header, or it begins another list, or it lacks a signature. Give each record an id of its own`
     )
   }
 }

@@ -209,7 +209,7 @@ export class CoreStream<T = unknown, In = InputOf<T>> {
    * calls in the same turn of the event loop share a frame.
    *
    * @throws {TailMismatchError} if `expectTail` isn't the stream's last data block
-   * @throws {IdConflictError} if an earlier record has the same `id`, but another key or value
+   * @throws {IdConflictError} if an earlier record has the same `id`, but another key, value or indexed header
    * @throws {KeyConflictError} if the key's latest record isn't as `ifHeight` or `ifAbsent` expects
    * @throws {SelectorConflictError} if a record matches `ifNone`; {@link TrimmedError} if its `from` is trimmed
    * @throws {AckTimeoutError} if `ack: 'all'` wasn't reached in time; the block stays in the stream

@@ -7,7 +7,7 @@ import { selectionOf } from '../selection.js'
 import { resultIn } from './acked-frame.js'
 import { isPlainCall } from './append-call.js'
 import { bytesFor } from './block-data.js'
-import { hasValidId, withId } from './record-ids.js'
+import { hasValidId, withId, withListCount } from './record-ids.js'
 import { SharedWriter } from './shared-writer.js'
 import { APPEND_OPTIONS, checkCondition, checkProvable } from './write-options.js'
 import { mustSign, stamped } from '../authors/signing.js'
@@ -197,6 +197,9 @@ export class Appender<W extends Appending, R> {
       )
     }
     const sign = mustSign(options, this.#settings)
+    if (lastWithId === 0) {
+      blocks[0] = withListCount(blocks[0]!, blocks.length, sign)
+    }
 
     return {
       blocks: sign ? blocks.map(record => stamped(record, this.#context)) : blocks,

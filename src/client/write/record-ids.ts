@@ -8,8 +8,10 @@ import {
   hashToId,
   ID_BYTES_MAX,
   ID_HEADER,
-  idOfRecord
+  idOfRecord,
+  signatureOfRecord
 } from '../../chain/index.js'
+import { COUNT_HEADER, listCountOf } from '../../chain/records/record-list.js'
 import type { Block, Height, Receipt } from '../../chain/index.js'
 import type { RepeatedId } from '../../protocols/append/repeated-ids.js'
 import type { AppendResult, StreamAppendResult } from './acked-frame.js'
@@ -57,6 +59,31 @@ export function withId (data: Uint8Array, id: string): Uint8Array {
   const others = record.headers.filter(({ name }) => name !== ID_HEADER)
 
   return encodeRecord({ ...record, headers: [...others, { name: ID_HEADER, value: fromText(id) }] })
+}
+
+/**
+ * Returns the record with a list's id, with a count that states the list's length. A wrong count is replaced, because
+ * it would make a master compare a repeat with the records of other calls.
+ *
+ * @param willSign - true if the record is about to get a new signature
+ * @throws {InvalidArgumentError} if the count would break the record's signature
+ */
+export function withListCount (data: Uint8Array, length: number, willSign: boolean): Uint8Array {
+  if (listCountOf(data).inBatch === length) {
+    return data
+  }
+  if (!willSign && signatureOfRecord(data) != null) {
+    throw new InvalidArgumentError(
+      `The signed record with the id must state how many records are written with it. Sign it with the header ${COUNT_HEADER}: ${length}`
+    )
+  }
+  const record = decodeRecord(data)
+  const headers = record.headers.filter(({ name }) => name !== COUNT_HEADER)
+  if (length > 1) {
+    headers.push({ name: COUNT_HEADER, value: fromText(`${length}`) })
+  }
+
+  return encodeRecord({ ...record, headers })
 }
 
 /** Returns true if a record has an id. @throws {InvalidArgumentError} for an id that would fail its whole frame */

@@ -115,7 +115,7 @@ async function findIds (indexes: IdIndexes, owner: SegmentOwner, request: FindId
   }))
   index.addPlaced()
 
-  return await orBusy(index, index.find(wanted))
+  return await orBusy(index, index.find(wanted, request.indexedHeaders))
 }
 
 async function askToSave ({ client }: Core, stream: StreamId, signal: AbortSignal): Promise<void> {

@@ -1,15 +1,9 @@
 /** Cuts the records of a request into batches of one frame each. With an id, each batch has an id of its own. */
 import { encodeRecord, FRAME_BLOCKS_MAX, FRAME_HEADER_BYTES, frameBytesMax, ID_HEADER } from '../../../chain/index.js'
+import { COUNT_HEADER, listCountOf } from '../../../chain/records/record-list.js'
 import { bytesInFrame } from '../../../client/write/shared-frame.js'
 import type { Settings, StreamRecord } from '../../../chain/index.js'
 
-/**
- * The header with the number of records of a request that has several, and an `Idempotency-Key`. The id only belongs to
- * the first record, so a repeat needs the number to be compared with all of them. If the request has several batches, a
- * slash and the number of the batch's own records follow.
- */
-export const COUNT_HEADER = 'catenary-count'
-const BATCH_COUNT = /\/([1-9]\d{0,5})$/
 /** the most bytes that an id and a count add to a record, besides the id itself */
 const ID_OVERHEAD_BYTES = 56
 /** A frame's length is a multiple of this many bytes. */
@@ -64,10 +58,9 @@ export class Batch {
    *
    * @param stored - the first record of the earlier attempt's batch
    */
-  cutLike (stored: StreamRecord): Batch {
+  cutLike (stored: Uint8Array): Batch {
     const left = this.#all.records.length - this.#from
-    const text = stored.headers.findLast(({ name }) => name === COUNT_HEADER)?.value ?? []
-    const count = Number(BATCH_COUNT.exec(Buffer.from(text).toString())?.[1] ?? left)
+    const count = listCountOf(stored).inBatch
     const isOther = this.#all.id != null && count !== this.records.length && count <= left
 
     return isOther ? new Batch(this.#all, this.#from, this.#number, count) : this
@@ -76,7 +69,7 @@ export class Batch {
   #addId (id: string): void {
     const total = this.#all.records.length
     const first = this.records[0]!
-    const headers = [...first.headers]
+    const headers = first.headers.filter(({ name }) => name !== COUNT_HEADER)
     if (total > 1) {
       const count = this.records.length === total ? `${total}` : `${total}/${this.records.length}`
       headers.push({ name: COUNT_HEADER, value: Buffer.from(count) })

@@ -11,10 +11,10 @@ import {
   wholeNameOf
 } from '../../../chain/index.js'
 import { partitionOfKey } from '../../../chain/records/partitioner.js'
+import { contentHashOf, listCountOf } from '../../../chain/records/record-list.js'
 import { ANY_HORIZON } from '../../../client/read/stream-reads.js'
 import { HttpError } from '../problem.js'
 import { findLoss } from '../../../client/read/resumed-read.js'
-import { COUNT_HEADER } from './batch.js'
 import { asStored } from '../../../client/write/block-data.js'
 import type { Height, StreamId, StreamRecord } from '../../../chain/index.js'
 import type { CoreStream, StreamAppendOptions } from '../../../client/core-stream.js'
@@ -39,8 +39,8 @@ interface Stored {
   readonly from: Height
   /** the records that aren't erased, compacted or trimmed */
   readonly blocks: readonly StreamBlock[]
-  /** false if the partition's last record comes before the batch's last height */
-  readonly isWithinEnd: boolean
+  /** the headers that the stream indexes */
+  readonly indexedHeaders: readonly string[] | undefined
 }
 
 export interface ListOptions {
@@ -141,7 +141,7 @@ export async function listBeforeLock (
   }
   const stored = await storedAt(partition, from, batch.blocks.length)
   const first = firstIn(stored)
-  if (first == null || headerIn(first, ID_HEADER) !== id) {
+  if (first == null || headerIn(decodeRecord(first), ID_HEADER) !== id) {
     return undefined
   }
   checkRepeat(batch, stored, mayRead)
@@ -180,7 +180,7 @@ async function earlierAttempt (
 }
 
 async function storedAt (partition: Partition, from: Height, count: number): Promise<Stored> {
-  const { end, height: last = -1 } = await partition.tail()
+  const { end } = await partition.tail()
   const blocks: StreamBlock[] = []
   let bytes = 0
   try {
@@ -199,48 +199,40 @@ async function storedAt (partition: Partition, from: Height, count: number): Pro
     }
   }
 
-  return { from, blocks, isWithinEnd: from + count - 1 <= last }
+  return { from, blocks, indexedHeaders: partition.settings.indexedHeaders }
 }
 
 /** Returns the record at a batch's first height, unless it is erased, compacted or trimmed. */
-function firstIn ({ from, blocks: [block] }: Stored): StreamRecord | undefined {
-  return block?.height === from ? decodeRecord(block.data) : undefined
+function firstIn ({ from, blocks: [block] }: Stored): Uint8Array | undefined {
+  return block?.height === from ? block.data : undefined
 }
 
 /**
- * Compares a batch with the records that are stored at its heights. The master has only compared the first.
+ * Compares a batch with the records that are stored at its heights. A locked stream compares nothing itself, and a
+ * master can't compare the records that an earlier attempt has put into a longer batch.
  *
  * @throws {HttpError} if they differ
  */
-function checkRepeat ({ records }: Batch, stored: Stored, mayRead: boolean): void {
-  const { from, blocks } = stored
+function checkRepeat ({ blocks: repeated }: Batch, stored: Stored, mayRead: boolean): void {
+  const { from, blocks, indexedHeaders } = stored
   const first = firstIn(stored)
   if (first == null) {
     return // Without the first record, it is unknown how many there were.
   }
-  const count = headerIn(first, COUNT_HEADER)
-  const ownCount = headerIn(records[0]!, COUNT_HEADER)
-  // A list with an id of its own has no count, so only its stored records can show how long it is. If the repeat has
-  // no count either, a missing record counts as erased or compacted. A refusal would make its client write it again.
-  const isAsLong = ownCount == null ? stored.isWithinEnd : blocks.length === records.length
-  const hasSameCount = count == null && mayRead ? isAsLong : count === ownCount
+  const count = listCountOf(repeated[0]!)
+  // A request whose first record has its own id only gets its count when it is appended.
+  const total = count.inBatch === repeated.length ? count.total : repeated.length
+  const isSame = ({ height, data }: StreamBlock): boolean =>
+    bytesEqual(contentHashOf(data, indexedHeaders), contentHashOf(repeated[height - from]!, indexedHeaders))
   // Any writer can store a false count, so the records after the first one may be other writers'. A caller that can't
   // read must not learn whether it has guessed them.
   const compared = mayRead ? blocks : blocks.slice(0, 1)
-  if (!hasSameCount || !compared.every(({ height, data }) => isSame(decodeRecord(data), records[height - from]!))) {
+  if (listCountOf(first).total !== total || !compared.every(isSame)) {
     throw new HttpError(
       422,
       `An earlier request with this Idempotency-Key has written other records, from the height ${from} on. Those records are in the stream, so don't send them again with a new key. Only use a new key for records that the earlier request didn't have`
     )
   }
-}
-
-/** Compares keys and values, as the master does for an id. */
-function isSame (a: StreamRecord, b: StreamRecord): boolean {
-  const isEqual = (one?: Uint8Array, other?: Uint8Array): boolean =>
-    one == null || other == null ? one === other : bytesEqual(one, other)
-
-  return isEqual(a.key, b.key) && isEqual(a.value, b.value)
 }
 
 function headerIn ({ headers }: StreamRecord, name: string): string | undefined {

@@ -23,6 +23,8 @@ export type FormerPartitionsOptions = Pick<Core, 'catalog' | 'client' | 'clock'>
 /** A record with an id that is about to be appended. */
 export interface NewId extends FrameId {
   readonly data: Uint8Array
+  /** all records that are appended with it, among which it has the place `index` */
+  readonly batch: readonly Uint8Array[]
 }
 
 /** Returns the records with these ids in other partitions, if the stream has grown within its window. */
@@ -63,7 +65,8 @@ export async function findInFormerPartitions (
     async signal =>
       await inParallel([...asked], ASKED_MAX, async ([number, some]) => {
         const partition = await client.openPartition(all[number]!.stream, { signal })
-        const query = { stream: partition.id, partitions, digests: concat(some.map(({ digest }) => digest)) }
+        const digests = concat(some.map(({ digest }) => digest))
+        const query = { stream: partition.id, partitions, digests, indexedHeaders: settings.indexedHeaders ?? [] }
         const { found } = await partition.callMaster(
           signal,
           async (master, signal) => await calls.findIds(master, query, signal)

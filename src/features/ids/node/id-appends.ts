@@ -9,7 +9,6 @@ import { AckTimeoutError, BusyError, MalformedRecordError, NotMasterError } from
 import { throwFirstFailure } from '../../../base/in-parallel.js'
 import { Turns } from '../../../base/turns.js'
 import {
-  bytesEqual,
   ID_BYTES_MAX,
   ID_HEADER,
   idOfRecord,
@@ -22,13 +21,16 @@ import {
 } from '../../../chain/index.js'
 import { REPEATED_IDS_MAX } from '../../../chain/pb/options.pb.js'
 import { repeatedIdsError } from '../../../protocols/append/repeated-ids.js'
-import { contentHashOf, wordOf } from '../rules/id-entries.js'
+import { contentsDiffer, idContentOf, listLengthOf } from '../rules/id-content.js'
+import { wordOf } from '../rules/id-entries.js'
 import { findInFormerPartitions } from './former-partitions.js'
 import { orBusy } from './id-indexes.js'
 import type { SegmentOwner, ShardAppendResult } from '../../../actors/shard/segment-owner.js'
+import type { Settings } from '../../../chain/index.js'
 import type { IdRules, IdsRequest, WriteFrame } from '../../../node/stream-rules.js'
 import type { RepeatedId } from '../../../protocols/append/repeated-ids.js'
 import type { AppendRequest } from '../../../protocols/append/service.js'
+import type { IdContent, ListItem } from '../rules/id-content.js'
 import type { FormerPartitionsOptions, NewId } from './former-partitions.js'
 import type { IdIndex } from './id-index.js'
 import type { IdIndexes } from './id-indexes.js'
@@ -68,7 +70,7 @@ export class IdAppends implements IdRules {
     const index = indexes.of(owner)
     // A pipeline must copy every record, so its ids are only noted.
     const isCopy = pipelineOfProducer(request.producerName) != null
-    const ids = idsIn(frame.data(), request, index, isCopy)
+    const ids = idsIn([...frame.data()], request, index, isCopy)
     const turns = this.#ids.get(index) ?? new Turns<number>()
     this.#ids.set(index, turns)
 
@@ -106,7 +108,7 @@ export class IdAppends implements IdRules {
     const index = indexes.of(owner)
     const ids = idsIn(records, request, index, false)
     await indexes.loaded(index, loadWaitMsOf(request))
-    let conflict = repeatsAmong(ids, Infinity).find(({ differs }) => differs)
+    let conflict = repeatsAmong(ids, contentsFor(request, index.settings), Infinity).find(({ differs }) => differs)
     // A search returns a limited number of repeats, so each part is searched until it has no more.
     for (let from = 0; from < ids.length && conflict == null; from += SEARCHED_IDS_MAX) {
       for (let left = ids.slice(from, from + SEARCHED_IDS_MAX); left.length > 0 && conflict == null;) {
@@ -123,7 +125,7 @@ export class IdAppends implements IdRules {
   /** @throws {RepeatedIdsError} if the stream, or an earlier record of the frame, has one of the ids */
   async #refuseRepeats (index: IdIndex, request: AppendRequest, ids: readonly NewId[]): Promise<void> {
     const stored = await this.#storedRepeats(index, request, ids)
-    const repeats = stored.length > 0 ? stored : repeatsAmong(ids, REPEATED_IDS_MAX)
+    const repeats = stored.length > 0 ? stored : repeatsAmong(ids, contentsFor(request, index.settings), REPEATED_IDS_MAX)
     if (repeats.length > 0) {
       this.#repeated.add(Math.min(repeats.length, REPEATED_IDS_MAX))
       throw repeatedIdsError(repeats.slice(0, REPEATED_IDS_MAX))
@@ -132,22 +134,40 @@ export class IdAppends implements IdRules {
 
   /** Returns the records whose ids the stream has. If there are any, it may return only some. */
   async #storedRepeats (index: IdIndex, request: IdsRequest, ids: readonly NewId[]): Promise<RepeatedId[]> {
-    let found = await orBusy(index, index.find(ids))
+    const { settings } = index
+    const contentOf = contentsFor(request, settings)
+    let found = await orBusy(index, index.find(ids, settings.indexedHeaders ?? []))
     if (found.length === 0) {
-      found = await orBusy(index, findInFormerPartitions(this.#options, request, index.settings, ids))
+      found = await orBusy(index, findInFormerPartitions(this.#options, request, settings, ids))
     }
     const byIndex = new Map(found.map(one => [one.index, one]))
     const repeats: RepeatedId[] = []
-    for (const { index, data } of ids) {
-      const one = byIndex.get(index)
+    for (const id of ids) {
+      const one = byIndex.get(id.index)
       if (one != null) {
-        const losesSignature = one.isUnsigned && signatureOfRecord(data) != null
-        const differs = losesSignature || (one.contentHash != null && !bytesEqual(one.contentHash, contentHashOf(data)))
-        repeats.push({ index, differs, first: one.first, earlier: 0 })
+        const losesSignature = one.isUnsigned && signatureOfRecord(id.data) != null
+        const differs = losesSignature || (one.content != null && contentsDiffer(one.content, contentOf(id)))
+        repeats.push({ index: id.index, differs, first: one.first, earlier: 0 })
       }
     }
 
     return repeats
+  }
+}
+
+type ContentOf = (id: NewId) => IdContent
+
+/** Returns the function that hashes what a new id stands for. A Kafka batch has no lists, only single records. */
+function contentsFor ({ client }: IdsRequest, { indexedHeaders = [] }: Settings): ContentOf {
+  return ({ index, data, batch }) => {
+    const end = Math.min(batch.length, index + (client == null ? listLengthOf(data) : 1))
+    const items: ListItem[] = [[0, data]]
+    // A list ends before the next id, so false counts can't make a master hash a record many times.
+    for (let at = index + 1; at < end && idOfRecord(batch[at]!) == null; at++) {
+      items.push([at - index, batch[at]!])
+    }
+
+    return idContentOf(items, indexedHeaders)
   }
 }
 
@@ -188,16 +208,14 @@ function producerKeyOf ({ stream, frame }: AppendRequest): string {
 
 /** @throws {MalformedRecordError} for an invalid id, or a record whose repeats could reach other partitions */
 function idsIn (
-  records: Iterable<Uint8Array>,
+  records: readonly Uint8Array[],
   { hasIds }: IdsRequest,
   { digestOf, settings }: IdIndex,
   isCopy: boolean
 ): NewId[] {
   const needsKey = !isCopy && hasIds !== true && partitionCountOf(settings) > 1
   const ids: NewId[] = []
-  let index = -1
-  for (const data of records) {
-    index++
+  for (const [index, data] of records.entries()) {
     const id = idOfRecord(data)
     if (id == null) {
       continue
@@ -217,27 +235,27 @@ function idsIn (
         0
       )
     }
-    ids.push({ index, digest: digestOf(id), data })
+    ids.push({ index, digest: digestOf(id), data, batch: records })
   }
 
   return ids
 }
 
 /** Returns the first records whose ids an earlier record of the same frame has. */
-function repeatsAmong (ids: readonly NewId[], countMax: number): RepeatedId[] {
+function repeatsAmong (ids: readonly NewId[], contentOf: ContentOf, countMax: number): RepeatedId[] {
   const repeats: RepeatedId[] = []
   if (new Set(ids.map(({ digest }) => wordOf(digest, 0))).size === ids.length) {
     return repeats
   }
-  const firsts = new Map<string, { readonly id: NewId, contentHash?: Uint8Array }>()
+  const firsts = new Map<string, { readonly id: NewId, content?: IdContent }>()
   for (const id of ids) {
     const first = firsts.get(toHex(id.digest))
     if (first == null) {
       firsts.set(toHex(id.digest), { id })
     } else if (repeats.length < countMax) {
-      first.contentHash ??= contentHashOf(first.id.data)
+      first.content ??= contentOf(first.id)
       const losesSignature = signatureOfRecord(id.data) != null && signatureOfRecord(first.id.data) == null
-      const differs = losesSignature || !bytesEqual(first.contentHash, contentHashOf(id.data))
+      const differs = losesSignature || contentsDiffer(first.content, contentOf(id))
       repeats.push({ index: id.index, differs, earlier: first.id.index })
     }
   }

@@ -17,7 +17,8 @@ import {
   signatureOfRecord
 } from '../../../chain/index.js'
 import { REPEATED_IDS_MAX } from '../../../chain/pb/options.pb.js'
-import { contentHashOf, digestsFor } from '../rules/id-entries.js'
+import { idContentOf } from '../rules/id-content.js'
+import { digestsFor } from '../rules/id-entries.js'
 import { IdTable } from '../rules/id-table.js'
 import { BLOCK_ENTRIES_MAX, IdLog } from './id-log.js'
 import { IdRecords } from './id-records.js'
@@ -28,10 +29,12 @@ import type { Core } from '../../../node/feature.js'
 import type { FoundId } from '../protocol/ids.pb.js'
 import type { DigestOf, IdEntry } from '../rules/id-entries.js'
 import type { IdLogOptions } from './id-log.js'
-import type { IdRecordsOptions } from './id-records.js'
+import type { IdRecord, IdRecordsOptions } from './id-records.js'
 
 /** A search that has found a repeat ends after this time, in ms, so that its client doesn't time out. */
 const SEARCH_MS = 1_000
+/** A search also ends once it has this many bytes of content hashes, which is what the longest list needs. */
+const FOUND_HASH_BYTES_MAX = 256 * 1024
 /** After this many bytes of records without ids, the id log gets an empty block, so that no master reads them again. */
 const UNSAVED_BYTES_MAX = 64 * 1024 * 1024
 
@@ -49,6 +52,10 @@ interface IdSearch {
   /** the heights that still have to be looked at, in ascending order, each with the ids that it may have */
   readonly candidates: Map<Height, readonly FrameId[]>
   readonly found: Map<number, FoundId>
+  /** the headers that the content hashes cover */
+  readonly indexedHeaders: readonly string[]
+  /** the size of the content hashes in `found` */
+  hashBytes: number
 }
 
 export class IdIndex {
@@ -164,7 +171,7 @@ export class IdIndex {
    *
    * @throws {NotMasterError} if such a record can no longer be committed by this node
    */
-  async find (ids: readonly FrameId[]): Promise<FoundId[]> {
+  async find (ids: readonly FrameId[], indexedHeaders: readonly string[]): Promise<FoundId[]> {
     const { clock } = this.#options
     const hits: Array<FrameId & { readonly height: Height }> = []
     for (const { index, digest } of ids) {
@@ -180,16 +187,17 @@ export class IdIndex {
       await this.#committedEnd()
     }
 
-    const search: IdSearch = { candidates: groupBy(hits, ({ height }) => height), found: new Map() }
+    const candidates = groupBy(hits, ({ height }) => height)
+    const search: IdSearch = { candidates, found: new Map(), indexedHeaders, hashBytes: 0 }
     const untilMs = clock.nowMs() + SEARCH_MS
     for (const height of search.candidates.keys()) {
       await this.#lookAt(height, search)
-      if (search.found.size >= REPEATED_IDS_MAX || (search.found.size > 0 && clock.nowMs() >= untilMs)) {
+      if (isFull(search) || (search.found.size > 0 && clock.nowMs() >= untilMs)) {
         break
       }
     }
 
-    return [...search.found.values()].slice(0, REPEATED_IDS_MAX)
+    return [...search.found.values()]
   }
 
   /** Resolves once the id log has the ids of all records that the partition has now. */
@@ -274,7 +282,7 @@ export class IdIndex {
       goneBelow = height + 1
       for await (const { segment, records, next } of this.#records.read(height, height + 1, at => candidates.has(at))) {
         for (const record of records) {
-          this.#decide(search, segment, record, record.data)
+          await this.#decide(search, segment, record, record)
         }
         goneBelow = Math.max(goneBelow, next)
       }
@@ -282,26 +290,32 @@ export class IdIndex {
     const saved = candidates.has(height) ? await this.#log!.blockFor(height) : undefined
     if (saved != null) {
       for (const entry of saved.entries.filter(entry => entry.height < goneBelow)) {
-        this.#decide(search, saved.segment, entry, undefined)
+        await this.#decide(search, saved.segment, entry, undefined)
       }
     }
     candidates.delete(height)
   }
 
-  #decide ({ candidates, found }: IdSearch, segment: SegmentId, entry: IdEntry, data: Uint8Array | undefined): void {
+  /** @param record - undefined if only the id log has the entry */
+  async #decide (search: IdSearch, segment: SegmentId, entry: IdEntry, record: IdRecord | undefined): Promise<void> {
+    const { candidates, found } = search
     const { height, timestamp, hash } = entry
     const repeats = (candidates.get(height) ?? [])
       .filter(({ index, digest }) => !found.has(index) && bytesEqual(digest, entry.digest))
     candidates.delete(height)
-    if (repeats.length === 0 || timestamp < this.#windowStart()) {
+    if (repeats.length === 0 || isFull(search) || timestamp < this.#windowStart()) {
       return
     }
     // A frame may repeat one id thousands of times, so its first record is hashed and verified only once.
     const first = { partition: this.settings.partition ?? 0, height, timestamp, segment, hash }
-    const contentHash = data && contentHashOf(data)
-    const isUnsigned = data != null && !this.#isSigned(data, timestamp)
+    const list = record && await this.#records.listOf(record, this.#owner.commitEnd)
+    const content = list && idContentOf(list, search.indexedHeaders)
+    const isUnsigned = record != null && !this.#isSigned(record.data, timestamp)
     for (const { index } of repeats) {
-      found.set(index, { index, first, contentHash, isUnsigned })
+      if (!isFull(search)) {
+        found.set(index, { index, first, content, isUnsigned })
+        search.hashBytes += content?.hashes.length ?? 0
+      }
     }
   }
 
@@ -355,4 +369,8 @@ export async function windowStartHeight (partition: Partition, since: Timestamp,
     }
     throw err
   }
+}
+
+function isFull ({ found, hashBytes }: IdSearch): boolean {
+  return found.size >= REPEATED_IDS_MAX || hashBytes >= FOUND_HASH_BYTES_MAX
 }

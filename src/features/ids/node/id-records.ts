@@ -4,21 +4,34 @@ import { BusyError, MalformedRecordError, StreamUnavailableError, TrimmedError }
 import {
   BlockCursor,
   BlockKind,
+  bytesEqual,
   HASH_BYTES,
   ID_BYTES_MAX,
   idOfRecord,
   verifyFrameWithHashes
 } from '../../../chain/index.js'
 import { localFrames } from '../../../node/services/local-frames.js'
-import type { Frame, Height, SegmentId, StreamId } from '../../../chain/index.js'
+import { listLengthOf } from '../rules/id-content.js'
+import type { Frame, Height, SegmentId, Sequence, StreamId } from '../../../chain/index.js'
 import type { Core } from '../../../node/feature.js'
 import type { FramesPart } from '../../../node/services/local-frames.js'
+import type { ListItem } from '../rules/id-content.js'
 import type { DigestOf, IdEntry } from '../rules/id-entries.js'
 
 export type IdRecordsOptions = Pick<Core, 'client' | 'services' | 'sealHistory' | 'segments' | 'scrubber' | 'clock'>
 
 /** A record with an id. Its data aliases the segment. */
 export interface IdRecord extends IdEntry {
+  readonly data: Uint8Array
+  /** the part of the partition in which the record was read */
+  readonly part: FramesPart
+}
+
+/** A record that hasn't been erased. */
+interface StoredRecord {
+  readonly height: Height
+  readonly producer: Uint8Array
+  readonly sequence: Sequence
   readonly data: Uint8Array
 }
 
@@ -56,6 +69,45 @@ export class IdRecords {
     until: Height,
     wanted = (height: Height): boolean => height >= from && height < until
   ): AsyncGenerator<IdRecordsPart, void, undefined> {
+    for await (const part of this.#parts(from, until)) {
+      yield await this.#recordsIn(part, wanted)
+    }
+  }
+
+  /**
+   * Returns a record with an id, and what is left of the other records of its list.
+   *
+   * Any writer can store a false count. So only the records of the same producer are returned: a caller that can't read
+   * must not learn whether it has guessed another writer's record. A record's place follows from its sequence, which
+   * also holds in a restored copy, where the erased records are left out.
+   *
+   * @param committedEnd - the height below which the partition is committed
+   * @throws {BusyError} if the heights can't all be read
+   */
+  async listOf ({ height, data, part }: IdRecord, committedEnd: Height): Promise<ListItem[]> {
+    const items: ListItem[] = [[0, data]]
+    const length = listLengthOf(data)
+    if (length === 1) {
+      return items
+    }
+    const until = Math.min(height + length, committedEnd)
+    const stored = storedIn(part, height, until)
+    for await (const later of this.#parts(Math.max(part.next, stored.at(-1)!.height + 1), until)) {
+      stored.push(...storedIn(later, stored.at(-1)!.height + 1, until))
+    }
+    const first = stored[0]!
+    for (const { producer, sequence, data } of stored) {
+      const place = sequence - first.sequence
+      const [lastPlace] = items.at(-1)!
+      if (place > lastPlace && place < length && bytesEqual(producer, first.producer)) {
+        items.push([place, data])
+      }
+    }
+
+    return items
+  }
+
+  async *#parts (from: Height, until: Height): AsyncGenerator<FramesPart, void, undefined> {
     let next = from
     while (next < until) {
       const before = next
@@ -64,7 +116,7 @@ export class IdRecords {
           const part of localFrames(this.#options, this.#stream, { from: next, until, signal: this.#signal })
         ) {
           if (part.survivors != null || part.frames.length > 0) {
-            yield await this.#recordsIn(part, wanted)
+            yield part
           }
           next = Math.max(next, part.next)
           await nextTurn(this.#options.clock)
@@ -83,16 +135,17 @@ export class IdRecords {
   }
 
   async #recordsIn (
-    { frames, survivors, next }: FramesPart,
+    part: FramesPart,
     wanted: (height: Height) => boolean
   ): Promise<IdRecordsPart> {
+    const { frames, survivors, next } = part
     const records: IdRecord[] = []
     if (survivors != null) {
       for (const survivor of survivors.survivors) {
         const { height, data } = survivor
         const digest = wanted(height) ? this.#digestIn(data) : undefined
         if (digest != null) {
-          records.push({ digest, hash: survivor.hash, height, timestamp: survivor.timestamp, data })
+          records.push({ digest, hash: survivor.hash, height, timestamp: survivor.timestamp, data, part })
         }
       }
       return { segment: survivors.segment, records, next, bytes: 0 }
@@ -108,7 +161,7 @@ export class IdRecords {
         const digest = wanted(height) && !cursor.isErased ? this.#digestIn(data) : undefined
         if (digest != null) {
           const hash = this.#hashOf(listed.segment, frame, index)
-          records.push({ digest, hash, height, timestamp: frame.timestamp, data })
+          records.push({ digest, hash, height, timestamp: frame.timestamp, data, part })
         }
       }
     }
@@ -137,4 +190,21 @@ export class IdRecords {
       throw err
     }
   }
+}
+
+/** Returns the records of a part in the heights `[from, until)`, except those that are erased. */
+function storedIn ({ frames, survivors }: FramesPart, from: Height, until: Height): StoredRecord[] {
+  if (survivors != null) {
+    return survivors.survivors.filter(({ height }) => height >= from && height < until)
+  }
+  const records: StoredRecord[] = []
+  for (const frame of frames.filter(({ kind, end }) => kind === BlockKind.data && end > from)) {
+    for (const cursor = new BlockCursor(frame); cursor.next() && cursor.height < until;) {
+      if (cursor.height >= from && !cursor.isErased) {
+        records.push({ height: cursor.height, producer: frame.producer, sequence: cursor.sequence, data: cursor.data })
+      }
+    }
+  }
+
+  return records
 }

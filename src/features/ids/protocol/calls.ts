@@ -5,8 +5,9 @@ import { IdsCall, IdsReply } from './ids.pb.js'
 export const IDS = defineCalls('/catenary/ids/1', {
   between: 'nodes',
   // This is enough for the digests of a frame with the highest number of records.
-  requestBytesMax: 257 * 1024,
-  answerBytesMax: 64 * 1024,
+  requestBytesMax: 258 * 1024,
+  // A search ends once it has 256 KiB of content hashes, and its last list can have as many again.
+  answerBytesMax: (512 + 64) * 1024,
   maxConcurrent: 32,
   request: IdsCall,
   answer: IdsReply

@@ -1,5 +1,5 @@
 /** The digests of ids, and the entries in which an id log stores them. */
-import { decodeRecord, encodeRecord, HASH_BYTES, ID_BYTES_MAX, idToHash, sha256 } from '../../../chain/index.js'
+import { HASH_BYTES, ID_BYTES_MAX, idToHash } from '../../../chain/index.js'
 import { dataViewOf, readUint64, writeUint64 } from '../../../chain/numbers.js'
 import { sha256Into } from '../../../chain/platform/sha256.js'
 import type { Height, StreamId, Timestamp } from '../../../chain/index.js'
@@ -46,16 +46,6 @@ export function wordOf (digest: Uint8Array, index: number): number {
   const at = 4 * index
 
   return digest[at]! | digest[at + 1]! << 8 | digest[at + 2]! << 16 | digest[at + 3]! << 24
-}
-
-/**
- * Returns the hash by which two records with the same id are compared. It covers only the key and the value, because
- * the time and headers such as `traceparent` differ between the deliveries of one request.
- */
-export function contentHashOf (record: Uint8Array): Uint8Array {
-  const { key, value } = decodeRecord(record)
-
-  return sha256(encodeRecord({ key, headers: [], value }))
 }
 
 export function encodeIdEntries (entries: readonly IdEntry[]): Uint8Array {

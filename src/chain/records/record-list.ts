@@ -1,0 +1,54 @@
+/**
+ * A list has one id, which belongs to its first record. That record also states how many records the list has, so that
+ * a repeat can be compared with all of them. It has no hash of the other records, which would outlast their erasure.
+ */
+import { concat, fromText, toHex, toText } from '../bytes.js'
+import { sha256 } from '../platform/sha256.js'
+import { SIGNATURE_HEADER } from './record-signature.js'
+import { decodeRecord, encodedHeadersOf, encodeRecord, hasHeader } from './records.js'
+
+/**
+ * The header with the number of records of a list that has an id. If an HTTP request was cut into several batches, a
+ * slash and the number of the batch's own records follow.
+ */
+export const COUNT_HEADER = 'catenary-count'
+const COUNT = /^([1-9]\d{0,8})(?:\/([1-9]\d{0,8}))?$/
+/** These headers are never compared as content, even if a stream indexes them. Each has a rule of its own. */
+const UNCOMPARED_HEADERS = [COUNT_HEADER, SIGNATURE_HEADER]
+/** the size of the hash by which a record is compared with its repeat */
+export const CONTENT_HASH_BYTES = 16
+
+/** The numbers of records that a record with an id stands for, including itself. */
+export interface ListCount {
+  /** the records of the whole list or request */
+  readonly total: number
+  /** the records that were written in one batch with this record */
+  readonly inBatch: number
+}
+
+const SINGLE: ListCount = { total: 1, inBatch: 1 }
+
+/** Returns what an encoded record's count states. Without a valid count, a record only stands for itself. */
+export function listCountOf (record: Uint8Array): ListCount {
+  if (!hasHeader(record, COUNT_HEADER)) {
+    return SINGLE
+  }
+  const { value = new Uint8Array() } = decodeRecord(record).headers.findLast(({ name }) => name === COUNT_HEADER)!
+  const [, total, inBatch = total] = COUNT.exec(toText(value)) ?? []
+
+  return total == null ? SINGLE : { total: Number(total), inBatch: Number(inBatch) }
+}
+
+/**
+ * Returns the hash by which a record is compared with its repeat. It covers the key, the value and the indexed headers.
+ * The time and other headers, such as `traceparent`, often differ between the deliveries of one request. The order of
+ * the headers doesn't count, as in a search.
+ */
+export function contentHashOf (record: Uint8Array, indexedHeaders: readonly string[] = []): Uint8Array {
+  const { key, value } = decodeRecord(record)
+  const names = indexedHeaders.filter(name => !UNCOMPARED_HEADERS.includes(name))
+  const headers = new Set(encodedHeadersOf(record, names).map(toHex))
+  const keyAndValue = sha256(encodeRecord({ key, headers: [], value }))
+
+  return sha256(concat([keyAndValue, fromText([...headers].sort().join())])).subarray(0, CONTENT_HASH_BYTES)
+}

@@ -1,6 +1,5 @@
 /** Compares the settings that a caller wants with those of an existing stream. */
-import { idWindowMsOf, partitionCountOf } from '../chain/index.js'
-import { JSON_TYPE } from '../chain/records/media-type.js'
+import { DECLARED_SETTINGS } from './stream-settings.js'
 import type { Settings } from '../chain/index.js'
 import type { StreamSettings } from './stream-settings.js'
 
@@ -26,35 +25,17 @@ export function differencesOf (given: StreamSettings, wanted: Settings, existing
 
 /** Converts each setting to text, under the name that it has in `StreamSettings`. */
 function comparable (settings: Settings): Record<string, string> {
-  const { replication, segmentBytes, frameBytesMax, durability, retention, compact, writers, readers, admins } =
-    settings
-  const limits = Object.entries(retention ?? {}).filter(([, limit]) => limit > 0).sort()
-  const listed = (peers: readonly string[]): string => `[${[...new Set(peers)].sort().join(', ')}]`
-  const values = {
-    content: settings.content ?? 'bytes',
-    partitions: partitionCountOf(settings),
-    replication,
-    segmentBytes,
-    frameBytesMax,
-    blockBytesMax: settings.blockBytesMax ?? 'not set',
-    durability,
-    compression: settings.compression ?? 'producer',
-    keyIndex: settings.keyIndex === true,
-    placedKeys: settings.placedKeys === true,
-    indexedHeaders: listed(settings.indexedHeaders ?? []),
-    compact: compact != null,
-    'compact.minLagMs': compact?.minLagMs ?? 'not set',
-    'compact.maxLagMs': compact?.maxLagMs ?? 'not set',
-    'compact.tombstoneMs': compact?.tombstoneMs ?? 'not set',
-    idWindowMs: idWindowMsOf(settings),
-    requireSignatures: settings.requireSignatures === true,
-    mediaType: settings.mediaType ?? JSON_TYPE,
-    erasable: settings.erasable === true,
-    retention: limits.length === 0 ? 'unlimited' : `{ ${limits.map(limit => limit.join(': ')).join(', ')} }`,
-    writers: listed(writers),
-    readers: listed(readers),
-    admins: listed(admins)
+  const values = DECLARED_SETTINGS.flatMap(({ name, absent, compared }) =>
+    Object.entries(compared?.(settings) ?? { [name]: settings[name] ?? absent })
+  )
+
+  return Object.fromEntries(values.map(([path, value]) => [path, comparedText(value)]))
+}
+
+function comparedText (value: unknown): string {
+  if (Array.isArray(value)) {
+    return `[${[...new Set(value as string[])].sort().join(', ')}]`
   }
 
-  return Object.fromEntries(Object.entries(values).map(([path, value]) => [path, String(value)]))
+  return String(value as string | number | boolean | undefined ?? 'not set')
 }

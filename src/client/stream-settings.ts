@@ -1,4 +1,7 @@
-/** The settings of a stream as a caller gives them, and their conversion to those in its descriptors. */
+/**
+ * The settings of a stream as a caller gives them, and their conversion to those in its descriptors. The table
+ * `DECLARED_SETTINGS` is the source for the validation, the flags, the comparison of `ifExists` and the display.
+ */
 import {
   COMPACT_LAG_MS_MIN,
   COMPRESSIONS,
@@ -6,6 +9,7 @@ import {
   FRAME_HEADER_BYTES,
   ID_WINDOW_MS_MAX,
   ID_WINDOW_MS_MIN,
+  idWindowMsOf,
   isStreamName,
   kindOf,
   LARGE_BLOCK_BYTES_MAX,
@@ -21,10 +25,13 @@ import {
   whyNotPartitions
 } from '../chain/index.js'
 import { InvalidArgumentError } from '../base/errors.js'
-import { custom, flag, group, listOf, oneOf, Options, whole } from '../base/options.js'
-import { peersOrAll } from './validators.js'
+import { custom, flag, group, listOf, Options, whole } from '../base/options.js'
+import { FIXED_SETTINGS } from '../protocols/admin/field-types.js'
+import { formatCompact, formatRetention } from './format-settings.js'
+import { choiceValue, durationValue, numberValue, peersValue, sizeValue, switchValue } from './setting-declaration.js'
 import { isMediaType, JSON_TYPE, MEDIA_TYPE_WORDS } from '../chain/records/media-type.js'
-import type { OptionTable } from '../base/options.js'
+import type { OptionTable, Validator } from '../base/options.js'
+import type { SettingDeclaration } from './setting-declaration.js'
 import type { Compact, Compression, Content, Settings } from '../chain/index.js'
 import type { SettingsChange } from '../protocols/admin/service.js'
 
@@ -172,48 +179,218 @@ export function resolveCompact (given: true | CompactOptions): Compact {
   return { minLagMs, maxLagMs, tombstoneMs }
 }
 
-const SETTINGS_TABLE = {
-  replication: whole(1, SHARDS_MAX),
-  segmentBytes: whole(SEGMENT_BYTES_MIN, SEGMENT_BYTES_MAX),
-  frameBytesMax: whole(FRAME_HEADER_BYTES + 8, FRAME_BYTES_MAX),
-  blockBytesMax: whole(FRAME_BYTES_MAX, LARGE_BLOCK_BYTES_MAX),
-  durability: oneOf('sync', 'interval'),
-  compression: oneOf(...COMPRESSIONS),
-  erasable: flag,
-  keyIndex: flag,
-  placedKeys: flag,
-  indexedHeaders: listOf(custom<string>('the name of a header', value => typeof value === 'string')),
-  compact: custom<boolean | CompactOptions>(
-    'true, false or an object',
-    value => ['boolean', 'object'].includes(typeof value)
-  ),
-  writers: peersOrAll,
-  readers: peersOrAll,
-  admins: peersOrAll,
-  retention: group<RetentionOptions>({ bytes: whole(1), ageMs: whole(1), segments: whole(1) })
-} satisfies OptionTable<Omit<ChangeableSettings, 'partitions'>>
+/** Declares each setting once, in the order in which the help and `stream info` list them. */
+const DECLARATIONS = {
+  partitions: {
+    ...numberValue(1, PARTITIONS_MAX),
+    flag: 'partitions',
+    help: 'number of partitions, each with its own master; it can only grow, and most keys then move to another one',
+    label: 'partitions',
+    absent: 1
+  },
+  replication: {
+    ...numberValue(1, SHARDS_MAX),
+    flag: 'replication',
+    help: `copies of each segment, 1 to ${SHARDS_MAX}`,
+    label: 'replication',
+    default: 3
+  },
+  segmentBytes: {
+    ...sizeValue(SEGMENT_BYTES_MIN, SEGMENT_BYTES_MAX),
+    flag: 'segment-size',
+    help: 'bytes of a segment, 64KiB to 1GiB',
+    label: 'segment size',
+    default: SEGMENT_BYTES_DEFAULT
+  },
+  frameBytesMax: {
+    ...sizeValue(FRAME_HEADER_BYTES + 8, FRAME_BYTES_MAX),
+    flag: 'frame-size',
+    help: 'maximum bytes of a frame, up to 1MiB; it can only be increased',
+    label: 'frame size',
+    default: FRAME_BYTES_MAX
+  },
+  blockBytesMax: {
+    ...sizeValue(FRAME_BYTES_MAX, LARGE_BLOCK_BYTES_MAX),
+    flag: 'block-size',
+    help:
+      'allow records that are larger than a frame: 1MiB to 8256KiB, which fits a value of 8MiB; it can only be increased',
+    label: 'block size'
+  },
+  durability: {
+    ...choiceValue('sync', 'interval'),
+    flag: 'durability',
+    help: 'sync: an ack waits for the disks; interval: they follow within 50 ms',
+    label: 'durability',
+    default: 'sync'
+  },
+  compression: {
+    ...choiceValue(...COMPRESSIONS),
+    flag: 'compression',
+    help: 'which data is stored compressed. producer: what arrives compressed; zstd: all of it',
+    label: 'compression',
+    absent: 'producer',
+    isAlwaysShown: true
+  },
+  content: {
+    ...choiceValue('bytes', 'records'),
+    flag: 'content',
+    help: 'records: each has a value, and may have a key, headers and an id; bytes: only data',
+    label: 'content',
+    default: 'records',
+    absent: 'bytes',
+    isAlwaysShown: true
+  },
+  mediaType: {
+    validator: custom<string>(MEDIA_TYPE_WORDS, isMediaType),
+    takes: { kind: 'text', word: 'type' },
+    flag: 'media-type',
+    help: 'the type of the values for HTTP clients, such as text/plain',
+    label: 'media type',
+    absent: JSON_TYPE
+  },
+  keyIndex: {
+    ...switchValue,
+    flag: 'key-index',
+    help: 'index the keys of all records, for tables and reads by key; excludes the archive and more partitions',
+    label: 'key index',
+    format: (_, { placedKeys, partitions }) => placedKeys === true || partitions == null ? 'yes' : 'for views only'
+  },
+  // It has neither a flag nor a row, because it follows `keyIndex`, whose row shows the exception.
+  placedKeys: switchValue,
+  indexedHeaders: {
+    validator: listOf(custom<string>('the name of a header', value => typeof value === 'string')),
+    takes: { kind: 'names' },
+    flag: 'indexed-headers',
+    help: "index these headers of all records, such as type,customer; implies --key-index. '' indexes none",
+    label: 'indexed headers',
+    absent: []
+  },
+  compact: {
+    validator: custom<boolean | CompactOptions>(
+      'true, false or an object',
+      value => ['boolean', 'object'].includes(typeof value)
+    ),
+    takes: { kind: 'compact' },
+    flag: 'compact',
+    help: 'keep only the latest record of each key; implies --key-index',
+    label: 'compact',
+    format: (_, { compact }) => formatCompact(compact!),
+    compared: ({ compact }) => ({
+      compact: compact != null,
+      'compact.minLagMs': compact?.minLagMs,
+      'compact.maxLagMs': compact?.maxLagMs,
+      'compact.tombstoneMs': compact?.tombstoneMs
+    })
+  },
+  idWindowMs: {
+    ...durationValue(ID_WINDOW_MS_MIN, ID_WINDOW_MS_MAX),
+    flag: 'id-window',
+    help: "how long a record's id is recognized",
+    label: 'id window',
+    absent: idWindowMsOf({})
+  },
+  requireSignatures: {
+    ...switchValue,
+    ifLeftOut: 'accept records without a signature',
+    flag: 'require-signatures',
+    help: 'refuse records that their writer has not signed',
+    label: 'signatures',
+    format: () => 'required'
+  },
+  erasable: {
+    ...switchValue,
+    flag: 'erasable',
+    help: 'the data of single records may be erased later; a change applies to new segments',
+    label: 'erasable',
+    default: true,
+    isAlwaysShown: true
+  },
+  retention: {
+    validator: group<RetentionOptions>({ bytes: whole(1), ageMs: whole(1), segments: whole(1) }),
+    takes: { kind: 'retention' },
+    flag: 'retention',
+    help:
+      'minimum retention: an age such as 7d, a size such as 50GiB, a number such as 20segments, or all; can be repeated',
+    label: 'retention',
+    isAlwaysShown: true,
+    format: (_, { retention }) => formatRetention(retention),
+    compared: ({ retention }) => ({ retention: limitsOf(retention) })
+  },
+  writers: {
+    ...peersValue,
+    ifLeftOut: "let the cluster's permissions decide",
+    flag: 'writers',
+    help: 'name or peer id of a key that can append, or * for everyone; can be repeated, and sets the whole list',
+    label: 'writers',
+    default: []
+  },
+  readers: {
+    ...peersValue,
+    ifLeftOut: "let the cluster's permissions decide",
+    flag: 'readers',
+    help: 'key that may read, or *',
+    label: 'readers',
+    default: []
+  },
+  admins: {
+    ...peersValue,
+    ifLeftOut: "make this client's key the admin",
+    flag: 'admins',
+    help: 'key that may change and lock it, or *',
+    label: 'admins'
+  }
+} satisfies { readonly [Name in SettingName]: SettingDeclaration<NonNullable<StreamSettings[Name]>> }
 
-export const STREAM_SETTINGS = new Options(
+/** @internal */
+export type SettingName = keyof Required<StreamSettings>
+
+/** A declaration with its name, and with the knowledge of whether `alter` refuses the setting. @internal */
+export type DeclaredSetting = SettingDeclaration<unknown> & { readonly name: SettingName, readonly isFixed: boolean }
+
+/** @internal */
+export const DECLARED_SETTINGS: readonly DeclaredSetting[] = Object.entries(DECLARATIONS).map(([name, declaration]) => ({
+  ...declaration as SettingDeclaration<unknown>,
+  name: name as SettingName,
+  isFixed: name !== 'partitions' && FIXED_SETTINGS.some(fixed => fixed === name)
+}))
+
+/** The settings that have a value after the validation of a new stream's settings. */
+type DefaultedName = {
+  [Name in SettingName]: typeof DECLARATIONS[Name] extends { readonly default: unknown } ? Name : never
+}[SettingName]
+type CreateTable = {
+  readonly [Name in SettingName]: Validator<
+    NonNullable<StreamSettings[Name]>,
+    Name extends DefaultedName ? never : undefined
+  >
+}
+
+function validatorAtCreation ({ validator, default: value, ifLeftOut }: DeclaredSetting): Validator<unknown, unknown> {
+  const defaulted = value === undefined ? validator : validator.or(value)
+
+  return ifLeftOut == null ? defaulted : defaulted.notUndefined(ifLeftOut)
+}
+
+const STREAM_SETTINGS = new Options(
   'createStream',
-  {
-    ...SETTINGS_TABLE,
-    replication: SETTINGS_TABLE.replication.or(3),
-    segmentBytes: SETTINGS_TABLE.segmentBytes.or(SEGMENT_BYTES_DEFAULT),
-    frameBytesMax: SETTINGS_TABLE.frameBytesMax.or(FRAME_BYTES_MAX),
-    durability: SETTINGS_TABLE.durability.or('sync'),
-    erasable: flag.or(true),
-    content: oneOf('bytes', 'records'),
-    idWindowMs: whole(ID_WINDOW_MS_MIN, ID_WINDOW_MS_MAX),
-    mediaType: custom<string>(MEDIA_TYPE_WORDS, isMediaType),
-    requireSignatures: flag.notUndefined('accept records without a signature'),
-    writers: peersOrAll.or([]).notUndefined("let the cluster's permissions decide"),
-    readers: peersOrAll.or([]).notUndefined("let the cluster's permissions decide"),
-    admins: peersOrAll.notUndefined("make this client's key the admin"),
-    partitions: whole(1, PARTITIONS_MAX)
-  } satisfies OptionTable<StreamSettings>
+  Object.fromEntries(DECLARED_SETTINGS.map(setting => [setting.name, validatorAtCreation(setting)])) as CreateTable
 )
 
-const CHANGED_SETTINGS = new Options('alter', SETTINGS_TABLE)
+const CHANGED_SETTINGS = new Options(
+  'alter',
+  Object.fromEntries(
+    DECLARED_SETTINGS
+      .filter(({ name, isFixed }) => !isFixed && name !== 'partitions')
+      .map(({ name, validator }) => [name, validator])
+  ) as OptionTable<Omit<ChangeableSettings, 'partitions'>>
+)
+
+/** Formats the limits of a retention under the names that they have in the library. */
+function limitsOf (retention: Settings['retention']): string {
+  const limits = Object.entries(retention ?? {}).filter(([, limit]) => limit > 0).sort()
+
+  return limits.length === 0 ? 'unlimited' : `{ ${limits.map(limit => limit.join(': ')).join(', ')} }`
+}
 
 /**
  * Validates the options of a new stream. Its creator is its admin unless others are named.
@@ -244,7 +421,8 @@ export function resolveSettings (
     settings
   )
   const holdsData = kindOf(name).holds === 'data'
-  const { content = holdsData ? 'records' : 'bytes' } = resolved
+  // Internal streams have formats of their own.
+  const content = holdsData ? resolved.content : settings.content ?? 'bytes'
   const compact = compacting === false ? undefined : resolveCompact(compacting)
   streamName.check(name, 'createStream: name')
   const obstacle = (partitions > 1 ? whyNotPartitions(name, partitions) : undefined) ??

@@ -1,4 +1,5 @@
 /** What the page and its worker send each other. */
+import type { SettingRow } from '../client/setting-rows.js'
 import type { Recovery, Settings } from '../chain/index.js'
 import type { DeadLetter, GroupMember, GroupReport } from '../features/groups/protocol/service.js'
 import type { PipelineReport } from '../features/pipelines/client/pipeline-handle.js'
@@ -96,6 +97,8 @@ export interface StreamView {
   /** false if only one node has said that the name means this stream */
   readonly isNameConfirmed: boolean
   readonly settings: Settings
+  /** the settings as `stream info` shows them, without the lists of peers */
+  readonly settingRows: readonly SettingRow[]
   readonly locked: boolean
   readonly master: string | undefined
   readonly segments: readonly SegmentBox[]

@@ -1,6 +1,7 @@
 import { expect } from 'chai'
 import { parsePlace } from '../../src/cli/syntax/place.js'
-import { formatRetention, parseRetention } from '../../src/cli/options/retention.js'
+import { parseRetention } from '../../src/cli/options/retention.js'
+import { formatRetention } from '../../src/client/format-settings.js'
 import { formatSize, formatTime, parseSize } from '../../src/cli/syntax/sizes.js'
 import { UsageError } from '../../src/cli/syntax/usage-error.js'
 

@@ -40,8 +40,8 @@ const CHANGES: ReadonlyArray<readonly [string, string | RegExp, string]> = [
   ],
   [
     'src/client/stream-settings.ts',
-    'const SETTINGS_TABLE = {',
-    "$& tag: custom('a text', value => typeof value === 'string'),"
+    'const DECLARATIONS = {',
+    "$& tag: { validator: custom('a text', value => typeof value === 'string'), takes: { kind: 'text', word: 'text' } },"
   ],
 
   ['src/chain/seals/seal.ts', /(export enum SealReason \{[^}]*= \d+)/, '$1, tagged'],

@@ -6,10 +6,10 @@ import { covers } from '../../protocols/redundancy/ranges.js'
 import { openPartitionById } from '../options/open-stream.js'
 import { describeRecovery, recoveryJson } from '../options/recoveries.js'
 import { ASKED_AT_ONCE, rowOfStream, COLUMNS, listPartitions } from '../output/stream-list.js'
-import { formatRetention } from '../options/retention.js'
+import { settingRows } from '../../client/setting-rows.js'
 import { formatCount, formatSize, formatTime } from '../syntax/sizes.js'
 import { makeTable } from '../output/table.js'
-import { describeCompact, describeCompaction } from './tables/compact.js'
+import { describeCompaction } from './tables/compact.js'
 import type { Client, CopyCount, Stream, StreamInfo } from '../../api/surface.js'
 import type { Settings } from '../../chain/index.js'
 import type { Output, Terminal } from '../output/terminal.js'
@@ -57,15 +57,9 @@ async function showPartitions (
 }
 
 /** Returns the settings in which a partition differs from the stream's first partition, formatted for display. */
-function differenceOf (own: Settings, first: Settings): { differs?: Record<string, string | number> } {
-  const { partitions, writers, readers, admins } = first
-  const rowsOf = (settings: Settings): Record<string, string | number> =>
-    Object.assign(
-      { 'frame size': formatSize(settings.frameBytesMax) },
-      ...settingsRows({ ...settings, partitions, writers, readers, admins })
-    ) as Record<string, string | number>
-  const expected = rowsOf(first)
-  const actual = rowsOf(own)
+function differenceOf (own: Settings, first: Settings): { differs?: Record<string, string> } {
+  const expected = Object.fromEntries(settingRows(first))
+  const actual = Object.fromEntries(settingRows({ ...own, partitions: first.partitions }))
   // A setting that is off has no row.
   const differing = Object.keys({ ...actual, ...expected }).filter(setting => actual[setting] !== expected[setting])
     .map(setting => [setting, actual[setting] ?? (setting === 'block size' ? 'default' : 'no')] as const)
@@ -155,50 +149,8 @@ function describeHolders (
   return shards.map(({ peerId }) => `${nodeInTable(peerId, output)}${remarkOn(peerId)}`).join('\n')
 }
 
-export function settingsRows (
-  {
-    replication,
-    segmentBytes,
-    blockBytesMax,
-    idWindowMs,
-    requireSignatures,
-    mediaType,
-    durability,
-    compression = 'producer',
-    content = 'bytes',
-    keyIndex,
-    placedKeys,
-    indexedHeaders = [],
-    compact,
-    erasable = false,
-    retention,
-    writers,
-    readers,
-    admins,
-    partitions
-  }: Settings,
-  output?: Output
-): Array<Record<string, string | number>> {
-  const listed = (peers: readonly string[]): string => peers.map(peer => output?.named(peer) ?? peer).join('\n')
+export function settingsRows (settings: Settings, output: Output): Array<Record<string, string>> {
+  const listed = (peers: readonly string[]): string => peers.map(peer => output.named(peer)).join('\n')
 
-  return [
-    ...partitions == null ? [] : [{ partitions }],
-    { replication },
-    { 'segment size': formatSize(segmentBytes) },
-    ...blockBytesMax == null ? [] : [{ 'block size': formatSize(blockBytesMax) }],
-    { durability },
-    { compression },
-    { content },
-    ...mediaType == null ? [] : [{ 'media type': mediaType }],
-    ...keyIndex === true ? [{ 'key index': placedKeys === true || partitions == null ? 'yes' : 'for views only' }] : [],
-    ...indexedHeaders.length === 0 ? [] : [{ 'indexed headers': indexedHeaders.join(', ') }],
-    ...compact == null ? [] : [{ compact: describeCompact(compact) }],
-    ...idWindowMs == null ? [] : [{ 'id window': formatRetention({ ageMs: idWindowMs, bytes: 0, segments: 0 }) }],
-    ...requireSignatures === true ? [{ signatures: 'required' }] : [],
-    { erasable: erasable ? 'yes' : 'no' },
-    { retention: formatRetention(retention) },
-    { writers: listed(writers) },
-    { readers: listed(readers) },
-    { admins: listed(admins) }
-  ]
+  return settingRows(settings, listed).map(([label, text]) => ({ [label]: text }))
 }

@@ -10,7 +10,7 @@ import { placeWords } from './groups/group-arguments.js'
 import { onePartition } from '../options/open-stream.js'
 import { describeRecovery, recoveryJson, recoveryKeyOf, recoveryKeyOption, skipOption } from '../options/recoveries.js'
 import { listRemoved, listStreams } from '../output/stream-list.js'
-import { formatRetention } from '../options/retention.js'
+import { formatExactDuration } from '../../client/format-settings.js'
 import { formatCount, formatSize } from '../syntax/sizes.js'
 import { makeTable } from '../output/table.js'
 import { AdvisedError } from '../output/unfinished-error.js'
@@ -132,7 +132,7 @@ export const command = defineCommand('stream', 'create, list, alter, trim, erase
             graceMs === 0
               ? ''
               : `. To undo that within ${
-                formatRetention({ ageMs: graceMs, bytes: 0, segments: 0 })
+                formatExactDuration(graceMs)
               }: catenary stream undelete ${stream.name}`
           }`
         ])

@@ -1,9 +1,7 @@
-import { DURATION_UNITS_MS, durationOf } from '../../base/times.js'
-import { formatSize, parseSize } from '../syntax/sizes.js'
+import { durationOf } from '../../base/times.js'
+import { parseSize } from '../syntax/sizes.js'
 import { UsageError } from '../syntax/usage-error.js'
-import { formatCount } from '../../base/format-count.js'
 import type { RetentionOptions } from '../../api/surface.js'
-import type { Settings } from '../../chain/index.js'
 
 /** Parses `7d`, `50GiB` and `20segments`, each at most once, or `all`. @throws {UsageError} */
 export function parseRetention (given: readonly string[]): RetentionOptions {
@@ -42,17 +40,4 @@ function limitIn (text: string): [name: keyof RetentionOptions, value: number | 
   }
 
   return ms == null && /b$/i.test(unit) ? ['bytes', parseSize(text)] : ['ageMs', ms]
-}
-
-/** Formats a retention as options accept it: `7d, 50.0 GiB`. */
-export function formatRetention (retention: Settings['retention']): string {
-  const { bytes = 0, ageMs = 0, segments = 0 } = retention ?? {}
-  const [unit, unitMs] = Object.entries(DURATION_UNITS_MS).reverse().find(([, each]) => ageMs % each === 0) ?? ['ms', 1]
-  const parts = [
-    ...(ageMs > 0 ? [`${ageMs / unitMs}${unit}`] : []),
-    ...(bytes > 0 ? [formatSize(bytes)] : []),
-    ...(segments > 0 ? [`${formatCount(segments, 'segment')}`] : [])
-  ]
-
-  return parts.length === 0 ? 'all' : parts.join(', ')
 }

@@ -31,19 +31,6 @@ export function parseSize (text: string): number {
   return bytes
 }
 
-/** Formats bytes: `64.0 MiB`. */
-export function formatSize (bytes: number): string {
-  let value = bytes
-  for (const unit of ['B', 'KiB', 'MiB', 'GiB']) {
-    if (value < 1024) {
-      return unit === 'B' ? `${Math.round(value)} B` : `${value.toFixed(1)} ${unit}`
-    }
-    value /= 1024
-  }
-
-  return `${value.toFixed(1)} TiB`
-}
-
 /** Formats a time in microseconds since 1970. */
 export function formatTime (timestamp: number): string {
   return new Date(Math.floor(timestamp / 1000)).toISOString()
@@ -63,3 +50,4 @@ export function formatDuration (ms: number): string {
 }
 
 export { formatCount } from '../../base/format-count.js'
+export { formatSize } from '../../base/format-size.js'

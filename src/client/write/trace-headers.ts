@@ -9,7 +9,7 @@ const FINAL_HEADERS = new Set(['traceparent', 'catenary-signature'])
 export function withTraceHeaders (data: BlockData, tracer: Tracer): BlockData {
   const added = tracer.headers()
   if (added != null && isValueData(data)) {
-    return { headers: added, value: data }
+    return { headers: { ...added }, value: data }
   }
   if (added == null || !isRecordData(data)) {
     return data

@@ -306,9 +306,12 @@ function Recoveries ({ stream: { recoveries } }: { readonly stream: StreamView }
 }
 
 function SettingsOf (
-  { stream: { id, name, settings, compacted, whole } }: { readonly stream: StreamView }
+  { stream: { id, name, settingRows, compacted, whole } }: { readonly stream: StreamView }
 ): JSX.Element {
-  const { content = 'bytes', replication, durability, segmentBytes, frameBytesMax, erasable, compact } = settings
+  const rows = settingRows.map(([label, text]) => [label.replace(/^./, letter => letter.toUpperCase()), text])
+  if (whole == null && compacted != null) {
+    rows.push(['Horizon', `${count(compacted.horizon)}, with ${counted(compacted.records, 'survivor')}`])
+  }
 
   return (
     <section aria-labelledby='settings'>
@@ -316,20 +319,7 @@ function SettingsOf (
         Settings <MarkOf mark='reported' />
       </h2>
       <dl class='facts'>
-        {Object.entries({
-          Content: content,
-          Copies: count(replication),
-          Durability: durability,
-          Compression: settings.compression ?? 'producer',
-          Keeps: keptBy(settings),
-          ...compact == null ? {} : { Compacted: `tombstones stay for ${duration(compact.tombstoneMs)}` },
-          ...whole == null && compacted &&
-            { Horizon: `${count(compacted.horizon)}, with ${counted(compacted.records, 'survivor')}` },
-          'Segment size': size(segmentBytes),
-          'Largest frame': size(frameBytesMax),
-          ...settings.blockBytesMax != null && { 'Largest record': size(settings.blockBytesMax) },
-          Erasable: erasable === true ? 'yes' : 'no'
-        }).map(([title, value]) => (
+        {rows.map(([title, value]) => (
           <div key={title}>
             <dt>{title}</dt>
             <dd>{value}</dd>

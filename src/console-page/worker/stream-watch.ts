@@ -17,6 +17,7 @@ import { VerifiedBatch } from '../../client/read/block.js'
 import { ANY_HORIZON } from '../../client/read/stream-reads.js'
 import { headerTerm } from '../../chain/records/selector.js'
 import { blocksOfPage, KeyFinder } from '../../client/read/key-finder.js'
+import { settingRows } from '../../client/setting-rows.js'
 import type { Selector } from '../../chain/records/selector.js'
 import type { Recovery, Seal } from '../../chain/index.js'
 import type { Client } from '../../api/client.js'
@@ -391,6 +392,7 @@ export class StreamWatch {
       id: stream,
       isNameConfirmed: this.#isNameConfirmed,
       settings,
+      settingRows: settingRows(settings),
       locked,
       master: master?.peerId,
       segments: segments.map((reported, at) => {

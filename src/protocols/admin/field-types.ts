@@ -7,7 +7,8 @@ import { decodeRuns, encodeRuns } from '../../chain/run-codec.js'
 import type { FieldType } from '../../base/protobuf.js'
 import type { HeightRange } from '../../chain/index.js'
 
-const FIXED_SETTINGS = [
+/** The settings that nodes refuse in a change. Partitions are added by a call of their own. */
+export const FIXED_SETTINGS = [
   'name',
   'content',
   'partitions',

@@ -146,7 +146,7 @@ async function processOrders (operator: Client): Promise<void> {
     await writer.append({ key: 'order', value })
   }
 
-  const invoices = await operator.createStream('invoices', { segmentBytes: SMALL.segmentBytes })
+  const invoices = await operator.createStream('invoices', { content: 'bytes', segmentBytes: SMALL.segmentBytes })
   const group = orders.group('billing', { from: 'start', order: 'key' })
   await (await group.next())!.ack()
   await (await group.next())!.term('it is invalid')

@@ -54,7 +54,7 @@ async function checkScrape (): Promise<void> {
     prometheus = await Prometheus.start(nodes.map(({ http }) => http!), false)
     await prometheus.until('sum(up{job="catenary"})', up => up === 3)
     await using client = await connect({ peers: nodes.flatMap(({ addresses }) => [...addresses]) })
-    const stream = await client.createStream('scraped')
+    const stream = await client.createStream('scraped', { content: 'bytes' })
 
     let acknowledged = 0
     const counts: Array<{ readonly atMs: number, readonly blocks: number }> = []

@@ -109,7 +109,7 @@ async function checkDelay (home: string): Promise<void> {
   try {
     const client = await cluster.operator()
     const streams = await inParallel(Array.from({ length: STREAMS }, (_, index) => index), 16, async index => {
-      const stream = await client.createStream(`stream-${index}`, { segmentBytes: 1024 * 1024 })
+      const stream = await client.createStream(`stream-${index}`, { content: 'bytes', segmentBytes: 1024 * 1024 })
       await stream.append('first')
       return stream
     })

@@ -102,7 +102,7 @@ try {
   await browser.textWith('Granted by')
   await take('permissions')
 
-  const videos = (await client.createStream('videos', { segmentBytes: 2 * 1024 * 1024 })).writer()
+  const videos = (await client.createStream('videos', { content: 'bytes', segmentBytes: 2 * 1024 * 1024 })).writer()
   for (let part = 0; part < 16 * VIDEO_MIB; part++) {
     videos.write(new Uint8Array(64 * 1024))
     await videos.flush()
@@ -245,7 +245,7 @@ async function takeLargeCluster (): Promise<void> {
 
 /** Creates streams and groups, and starts to write. `done` settles after `stop`. */
 async function write (client: Client): Promise<{ readonly done: Promise<void> }> {
-  const create = async (name: string): Promise<Stream> => await client.createStream(name, { segmentBytes: 1024 * 1024 })
+  const create = async (name: string): Promise<Stream> => await client.createStream(name, { content: 'bytes', segmentBytes: 1024 * 1024 })
   const orders = await client.createStream('orders', {
     content: 'records',
     segmentBytes: 64 * 1024,

@@ -84,8 +84,8 @@ async function measure (row: string, cluster: LimitedCluster): Promise<Array<str
   const client = await connectTo(target)
   let flooder: ChildProcess | undefined
   try {
-    const quiet = await client.createStream('quiet')
-    await client.createStream(FLOODED, { partitions })
+    const quiet = await client.createStream('quiet', { content: 'bytes' })
+    await client.createStream(FLOODED, { content: 'bytes', partitions })
     while ((await cluster.events()).elections <= partitions + 1) {
       await sleep(200)
     }

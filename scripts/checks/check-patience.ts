@@ -68,7 +68,7 @@ async function pauses (signal: NodeJS.Signals): Promise<string> {
   while (pausesMs.length < ROUNDS) {
     pausesMs.push(
       await withCluster(3, async (cluster, client) => {
-        const stream = await client.createStream('calm', { partitions: CALM_PARTITIONS, ...SMALL })
+        const stream = await client.createStream('calm', { content: 'bytes', partitions: CALM_PARTITIONS, ...SMALL })
         await appendToAll(stream)
         await sleep(CALM_MS)
         await appendToAll(stream)
@@ -89,7 +89,7 @@ async function manyStreams (cluster: LimitedCluster, client: Client): Promise<st
   // on a busy machine, a call may miss its deadline
   const create = async (name: string, partitions: number): Promise<void> => {
     try {
-      await (await client.createStream(name, { partitions, ...SMALL })).partitions.at(-1)!.append('record')
+      await (await client.createStream(name, { content: 'bytes', partitions, ...SMALL })).partitions.at(-1)!.append('record')
     } catch {
       failed++
     }

@@ -42,7 +42,7 @@ const cluster = await ProcessCluster.start(3)
 try {
   await mkdir(killed)
   const client = await cluster.connect()
-  const stream = await client.createStream('orders', { segmentBytes: 256 * 1024 })
+  const stream = await client.createStream('orders', { content: 'bytes', segmentBytes: 256 * 1024 })
   const whole = publish(stream, { to: folder(undisturbed), origin: ORIGIN, keyFile, everyMs: 200 })
   whole.catch(() => {})
   const isWriting = { now: true }

@@ -80,7 +80,7 @@ try {
   const client = await source.operator()
   const names = Array.from({ length: STREAMS }, (_, index) => `stream-${index}`)
   for (const name of names) {
-    const stream = await client.createStream(name, { segmentBytes: 1024 * 1024 })
+    const stream = await client.createStream(name, { content: 'bytes', segmentBytes: 1024 * 1024 })
     const writer = stream.writer()
     for (let index = 0; index < BLOCKS; index++) {
       if (!writer.write(Buffer.from(`${index}`.padEnd(BLOCK_BYTES)))) {

@@ -24,7 +24,7 @@ describe('a cluster with permissions', () => {
     cluster = await LocalCluster.start(3, { closed: true })
     operator = await cluster.operator()
     stranger = await cluster.connect()
-    orders = await operator.createStream('orders')
+    orders = await operator.createStream('orders', { content: 'bytes' })
     await orders.append('first')
   })
 
@@ -39,7 +39,7 @@ describe('a cluster with permissions', () => {
       expect(err).to.have.property('peer', stranger.peerId)
     }
 
-    await refused(stranger.createStream('mine'), 'create')
+    await refused(stranger.createStream('mine', { content: 'bytes' }), 'create')
     await refused(stranger.listStreams(), 'read')
     for (const name of ['orders', 'nothing', orders.id]) {
       await refused(stranger.openStream(name), 'read')
@@ -52,7 +52,7 @@ describe('a cluster with permissions', () => {
 
   it('rejects requests beyond the permissions of a client', async () => {
     await operator.access.grant({ subject: stranger.peerId, rights: ['read'], streams: 'orders' })
-    await operator.createStream('secret')
+    await operator.createStream('secret', { content: 'bytes' })
     const mine = await stranger.openStream('orders')
 
     expect((await mine.poll({ fresh: true })).map(({ data }) => Buffer.from(data).toString())).to.deep.equal(['first'])
@@ -70,7 +70,7 @@ describe('a cluster with permissions', () => {
 
   it('accepts granted requests at every node, and lists the grant that allows them', async () => {
     await operator.access.grant({ subject: stranger.peerId, rights: ['create'], streams: 'team.*' })
-    const mine = await stranger.createStream('team.a')
+    const mine = await stranger.createStream('team.a', { content: 'bytes' })
     await mine.append('mine')
     await mine.alter({ readers: ['*'] })
 
@@ -101,7 +101,7 @@ describe('a cluster with permissions', () => {
   })
 
   it('reports that a stream is locked to a client that may only append', async () => {
-    const locked = await operator.createStream('locked')
+    const locked = await operator.createStream('locked', { content: 'bytes' })
     await locked.append('last')
     const writer = await cluster.connect()
     await operator.access.grant({ subject: writer.peerId, rights: ['append'], streams: 'locked' })
@@ -159,7 +159,7 @@ describe('a cluster with permissions', () => {
   })
 
   it('reports that the stream has data to a client that may only append', async () => {
-    await (await operator.createStream('once')).append('first')
+    await (await operator.createStream('once', { content: 'bytes' })).append('first')
     await operator.access.grant({ subject: stranger.peerId, rights: ['append'], streams: 'once' })
     const appending = await eventually(
       'the grant is in effect',

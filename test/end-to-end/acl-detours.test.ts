@@ -156,12 +156,12 @@ describe('a client that looks for a detour', () => {
     it("can't change or see the pipelines that write to it", async () => {
       const { name } = await site.queue(0)
       const client = await keyWith(['admin', 'create'])
-      const checkpoints = await client.createStream(`${name}/pipelines/copy`)
+      const checkpoints = await client.createStream(`${name}/pipelines/copy`, { content: 'bytes' })
       await deny(client.peerId, { operation: 'WRITE', pattern: name })
 
       expect([
         await outcomeOf(checkpoints.append('forged')),
-        await outcomeOf(client.createStream(`${name}/pipelines/next`)),
+        await outcomeOf(client.createStream(`${name}/pipelines/next`, { content: 'bytes' })),
         await grantBy(client, 'append', `${name}/*`),
         await outcomeOf(checkpoints.remove())
       ]).to.deep.equal(Array(4).fill(`WRITE on the topic ${name}`))
@@ -181,7 +181,7 @@ describe('a client that looks for a detour', () => {
 
     it('finds none, because each is refused with a remedy', async () => {
       const { peerId: key } = await keyWith(['read'])
-      await site.operator.createStream('wide', { partitions: 2 })
+      await site.operator.createStream('wide', { content: 'bytes', partitions: 2 })
       await site.operator.access.nameKey({ peer: key, name: 'billing' })
       await site.operator.access.group({ name: '@team', peers: [key] })
       const cases: Array<[Partial<PlainAcl>, string]> = [
@@ -264,7 +264,7 @@ describe('a client that looks for a detour', () => {
         return errorsIn(await client.askAny('CreateAcls', 1, { creations: [creationOf(allow)] }))
       }
       const tenant = await keyWith(['admin', 'create'], 'team*')
-      const { context } = await tenant.createPartition('team-a', {})
+      const { context } = await tenant.createPartition('team-a', { content: 'bytes' })
       await deny(tenant.peerId, { operation: 'READ' })
       const { signal } = new AbortController()
 
@@ -280,7 +280,7 @@ describe('a client that looks for a detour', () => {
       const tenant = await site.cluster.connect(undefined, { privateKey })
       const kafka = new KafkaClient(site.cluster, signerOf(privateKey))
       await site.operator.access.grant({ subject: tenant.peerId, rights: ['admin'], streams: 'trail*' })
-      await site.operator.createStream('trail-a')
+      await site.operator.createStream('trail-a', { content: 'bytes' })
       const { context } = await tenant.openPartition('trail-a')
       const denial = { operation: 'DELETE', pattern: 'trail-a' } as const
       const deleteFor = async (user: string, client: KafkaClient): Promise<number[]> =>

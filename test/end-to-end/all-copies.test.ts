@@ -96,7 +96,7 @@ describe('erasing a record', () => {
       // a node uses it for small writes while others are in flight
       copy: async () => {
         const others = await Promise.all(
-          Array.from({ length: 8 }, async (_, index) => await client.createStream(`other-${index}`, SMALL))
+          Array.from({ length: 8 }, async (_, index) => await client.createStream(`other-${index}`, { content: 'bytes', ...SMALL }))
         )
         await eventually('the journal has it', async () => {
           await Promise.all([...others.map(async other => await other.append('x', { ack: 'all' })), appendMarked()])
@@ -353,7 +353,7 @@ describe('erasing a record', () => {
 
   it('removes the text and the seed from a packed, archived and backed-up segment, whose proofs still verify', async () => {
     const secret = 'grace@example.org'
-    const stream = await client.createStream('visits', { compression: 'zstd', ...SMALL })
+    const stream = await client.createStream('visits', { content: 'bytes', compression: 'zstd', ...SMALL })
     const results = await Promise.all(
       ['before', secret, 'after'].map(async text => await stream.append(text.padEnd(200)))
     )

@@ -106,7 +106,7 @@ describe('a test cluster with an archive', () => {
     await using cluster = await startTestCluster({ archive: true })
     const client = await connect({ peers: cluster.peers })
     try {
-      const stream = await client.createStream('orders', { segmentBytes: SEGMENT_BYTES })
+      const stream = await client.createStream('orders', { content: 'bytes', segmentBytes: SEGMENT_BYTES })
       await fill(stream)
       const folder = join(cluster.archive!, '..', 'node-1', 'streams', stream.id)
       await eventually('the node has deleted two segments', async () => (await dataFilesIn(folder)).join() === '2,3')

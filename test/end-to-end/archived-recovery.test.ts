@@ -13,7 +13,7 @@ describe('the archive of a restored cluster', () => {
     try {
       const old = await cluster.operator()
       await old.cluster.archive.enable()
-      const { partitions } = await old.createStream('orders', { partitions: 8 })
+      const { partitions } = await old.createStream('orders', { content: 'bytes', partitions: 8 })
       await Promise.all(partitions.map(async partition => await partition.append('archived')))
       await old.cluster.archive.flush()
       await Promise.all(partitions.map(async partition => await partition.append('recovered')))

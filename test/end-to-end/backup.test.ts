@@ -66,7 +66,7 @@ describe('a backup of a cluster', () => {
       keyFile: join(cluster.dir, OPERATOR_KEY_FILE),
       deadlineMs: 300_000
     })
-    orders = await client.createStream('orders', { segmentBytes: SEGMENT_BYTES, readers: [client.peerId] })
+    orders = await client.createStream('orders', { content: 'bytes', segmentBytes: SEGMENT_BYTES, readers: [client.peerId] })
     await write(200)
     const group = orders.group('billing', { from: 'start' })
     const deliveries = await group.fetch(100, { waitMs: 20_000 })
@@ -144,7 +144,7 @@ describe('a backup of a cluster', () => {
   it('has no erased data in any file after the next run', async () => {
     const marker = 'a personal record'
     const filesWithMarker = async (): Promise<string[]> => await filesWith(folder, marker)
-    const people = await client.createStream('people')
+    const people = await client.createStream('people', { content: 'bytes' })
     const { token } = await people.append(marker)
     await backup(client, folder)
     expect(await filesWithMarker()).to.have.length(1)
@@ -155,7 +155,7 @@ describe('a backup of a cluster', () => {
     expect((await verifyBackup(folder)).errors).to.have.length(0)
 
     // no later run has a removed stream, but earlier ones keep its files
-    const former = await client.createStream('former')
+    const former = await client.createStream('former', { content: 'bytes' })
     const appended = await former.append(marker)
     await backup(client, folder)
     await former.erase([appended.token], { delayMs: 0 })
@@ -166,7 +166,7 @@ describe('a backup of a cluster', () => {
 
   it('offers every segment with the open proof that the nodes have, also after a trim', async () => {
     const [partly, wholly] = await Promise.all(['partly', 'wholly'].map(async name => {
-      const stream = await client.createStream(name, { segmentBytes: SEGMENT_BYTES })
+      const stream = await client.createStream(name, { content: 'bytes', segmentBytes: SEGMENT_BYTES })
       for (const erasable of [false, true, false]) {
         await stream.append('a record')
         await stream.alter({ erasable })
@@ -206,7 +206,7 @@ describe('a backup of a cluster', () => {
   })
 
   it('moves only the start of a stream that is trimmed beyond its cut before it is copied', async () => {
-    const stream = await client.createStream('brisk', { segmentBytes: SEGMENT_BYTES })
+    const stream = await client.createStream('brisk', { content: 'bytes', segmentBytes: SEGMENT_BYTES })
     await stream.append('an old snapshot')
     const { first } = stream.parts
     const cut = await endCut(beginCut(first, await first.provenDescriptor(SIGNAL)), undefined, SIGNAL)
@@ -291,7 +291,7 @@ describe('a backup of a cluster', () => {
   })
 
   it('takes permissions from the catalog, and settings and locks from seals', async () => {
-    const closed = await client.createStream('closed')
+    const closed = await client.createStream('closed', { content: 'bytes' })
     await closed.alter({ erasable: false, readers: [client.peerId] })
     await closed.lock()
     const info = closed.parts.first.info.bind(closed.parts.first)
@@ -330,7 +330,7 @@ describe('a backup of a cluster', () => {
 
   it('leaves out a stream that is removed meanwhile', async () => {
     const { peerId, access, cluster, recoverer } = client
-    const brief = await client.createStream('brief', { segmentBytes: SEGMENT_BYTES })
+    const brief = await client.createStream('brief', { content: 'bytes', segmentBytes: SEGMENT_BYTES })
     const openPartition: Client['openPartition'] = async (...parameters) =>
       parameters[0] === brief.id
         ? brief.remove().then(async () => Promise.reject(new StreamNotFoundError('brief')))
@@ -343,7 +343,7 @@ describe('a backup of a cluster', () => {
   })
 
   it('names the file for which the disk is full, keeps earlier runs valid, and continues', async () => {
-    const large = await client.createStream('large', { segmentBytes: SEGMENT_BYTES })
+    const large = await client.createStream('large', { content: 'bytes', segmentBytes: SEGMENT_BYTES })
     await large.append('first')
     const { run } = await backup(client, folder)
     await Promise.all(Array.from({ length: 80 }, async () => await large.append(Buffer.alloc(BLOCK_BYTES))))
@@ -389,7 +389,7 @@ describe('a backup of a cluster', () => {
   })
 
   it('only continues a restore of the same run, and only while no other client writes to the stream', async () => {
-    const small = await client.createStream('small')
+    const small = await client.createStream('small', { content: 'bytes' })
     await small.append('1')
     const { run } = await backup(client, folder)
     await small.append('2')
@@ -415,7 +415,7 @@ describe('a backup of a cluster', () => {
     expect(await numbersOf(copy)).to.deep.equal([1, 3])
 
     await copy.remove()
-    await client.createStream('copy/small')
+    await client.createStream('copy/small', { content: 'bytes' })
     expect(await refusal(run), 'an empty stream of others').to.include('copy/small')
     await (await client.openStream('copy/small')).remove()
     await small.remove()

@@ -38,7 +38,7 @@ describe('bad input', () => {
   before(async () => {
     cluster = await LocalCluster.start(3)
     client = await cluster.connect()
-    stream = await client.createStream('undisturbed', { segmentBytes: 256 * 1024 })
+    stream = await client.createStream('undisturbed', { content: 'bytes', segmentBytes: 256 * 1024 })
     writer = new LineWriter(stream)
     stranger = await startPeer()
     hanging = await openTo(0, READ.protocol)
@@ -115,7 +115,7 @@ describe('bad input', () => {
     expect(await failureOf(client.openStream(unknown))).to.be.instanceOf(StreamNotFoundError)
     expect(await failureOf(stream.append(Buffer.alloc(256 * 1024)))).to.be.instanceOf(TooLargeError)
     for (const segmentBytes of [64 * 1024 - 1, 1024 * 1024 * 1024 + 1]) {
-      expect(await failureOf(client.createStream('odd', { segmentBytes }))).to.be.instanceOf(InvalidArgumentError)
+      expect(await failureOf(client.createStream('odd', { content: 'bytes', segmentBytes }))).to.be.instanceOf(InvalidArgumentError)
     }
   })
 

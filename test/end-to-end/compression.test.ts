@@ -236,7 +236,7 @@ describe('compressed streams', () => {
   })
 
   it("keep the blocks of a native writer packed, and acknowledge them with their readers' tokens", async () => {
-    const stream = await client.createStream('native')
+    const stream = await client.createStream('native', { content: 'bytes' })
     const writer = stream.writer({ compression: 'zstd' })
     const acks = await Promise.all(valuesOf(0, 500).map(async value => await writer.append(value)))
     await writer.close()

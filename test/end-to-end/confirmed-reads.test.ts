@@ -43,7 +43,7 @@ describe('confirmed reads', () => {
   }
 
   it('return large records of a sealed segment, which share anchors, and skip erased ones', async () => {
-    const stream = await operator.createStream('large', { segmentBytes: 16 * KIB * KIB })
+    const stream = await operator.createStream('large', { content: 'bytes', segmentBytes: 16 * KIB * KIB })
     for (let index = 0; index < 20; index++) {
       await stream.append(Buffer.alloc(300 * KIB, index))
     }
@@ -62,7 +62,7 @@ describe('confirmed reads', () => {
   for (const state of ['open', 'sealed']) {
     it(`end for a reader that has used up its quota on every node, in a segment that is ${state}`, async () => {
       const name = `slow-${state}`
-      const stream = await operator.createStream(name, { segmentBytes: 8 * KIB * KIB })
+      const stream = await operator.createStream(name, { content: 'bytes', segmentBytes: 8 * KIB * KIB })
       for (let index = 0; index < 3; index++) {
         await stream.append(Buffer.alloc(900 * KIB, index), { ack: 'all' })
       }
@@ -77,7 +77,7 @@ describe('confirmed reads', () => {
   }
 
   it("count a node whose file was rewritten as the only sender of invalid data, in another node's metrics", async () => {
-    const stream = await operator.createStream('payments', { segmentBytes: 64 * KIB })
+    const stream = await operator.createStream('payments', { content: 'bytes', segmentBytes: 64 * KIB })
     await stream.append('pay 10 to ada', { ack: 'all' })
     await stream.lock()
     const shards = await shardsOf(stream)
@@ -126,7 +126,7 @@ describe('confirmed reads', () => {
   })
 
   it('refuse a proof to a client that may only append, without retries', async () => {
-    await operator.createStream('inbox', { segmentBytes: 64 * KIB })
+    await operator.createStream('inbox', { content: 'bytes', segmentBytes: 64 * KIB })
     const client = await cluster.connect()
     await operator.access.grant({ subject: client.peerId, rights: ['append'], streams: 'inbox' })
     const stream = await client.openStream('inbox')
@@ -136,7 +136,7 @@ describe('confirmed reads', () => {
 
   // last, because it stops nodes
   it('get sealed segments from a lone survivor, and its open segment and names only if they trust it', async () => {
-    const stream = await operator.createStream('orders', { segmentBytes: 64 * KIB, replication: 4 })
+    const stream = await operator.createStream('orders', { content: 'bytes', segmentBytes: 64 * KIB, replication: 4 })
     await stream.append('sealed', { ack: 'all' })
     await stream.alter({ segmentBytes: 128 * KIB })
     const { height } = await stream.append('open', { ack: 'all' })

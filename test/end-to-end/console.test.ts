@@ -307,7 +307,7 @@ describe('the console', () => {
     const closed = await LocalCluster.start(1, { closed: true })
     try {
       const operator = await closed.operator()
-      const ledger = await operator.createStream('ledger', { replication: 1 })
+      const ledger = await operator.createStream('ledger', { content: 'bytes', replication: 1 })
       await ledger.append('one')
       const own = await startConsole(operator)
       const privateKey = await generateKeyPair('Ed25519')
@@ -337,7 +337,7 @@ describe('the console', () => {
         const subject = granted === 'everyone' ? '*' : user.peerId
         await operator.access.grant({ subject, rights: ['read', 'observe'], streams: '*' })
         for (const name of ['ledger', 'secret']) {
-          await (await operator.createStream(name, { replication: 1 })).append('one')
+          await (await operator.createStream(name, { content: 'bytes', replication: 1 })).append('one')
         }
         const denied = whom === 'everyone' ? '*' : user.peerId
         await createAcls(admin, [{ user: denied, operation: 'READ', pattern: 'secret', isDenial: true }])
@@ -361,7 +361,7 @@ describe('the console', () => {
     const single = await LocalCluster.start(1)
     try {
       const operator = await single.operator()
-      const early = await operator.createStream('early', { replication: 1 })
+      const early = await operator.createStream('early', { content: 'bytes', replication: 1 })
       const peers = await Promise.all(
         Array.from({ length: 256 }, async () => peerIdFromPrivateKey(await generateKeyPair('Ed25519')).toString())
       )
@@ -396,7 +396,7 @@ describe('the console', () => {
   })
 
   it('continues from the checkpoint of an earlier visit, and rejects a history without it', async () => {
-    const stream = await client.createStream('long', { segmentBytes: 64 * 1024 })
+    const stream = await client.createStream('long', { content: 'bytes', segmentBytes: 64 * 1024 })
     while ((await stream.info()).segments.length < 4) {
       await Promise.all(Array.from({ length: 4 }, async () => await stream.append(new Uint8Array(7_000))))
     }
@@ -515,7 +515,7 @@ describe('the console', () => {
     if (browser == null) {
       return lacks(this, 'Chromium')
     }
-    const blobs = await client.createStream('blobs')
+    const blobs = await client.createStream('blobs', { content: 'bytes' })
     await blobs.append(Uint8Array.of(0xff, 0xfe, 0x41))
     await blobs.append('x'.repeat(1_000_000))
 
@@ -583,7 +583,7 @@ describe('the console', () => {
       return lacks(this, 'Chromium')
     }
     const operator = await cluster.operator()
-    const jobs = await operator.createStream('jobs')
+    const jobs = await operator.createStream('jobs', { content: 'bytes' })
     await jobs.append('bad')
     const stop = new AbortController()
     const consuming = jobs.group('workers', { from: 'start', maxDeliveries: 1, deadLetters: 'jobs.dead' })
@@ -675,7 +675,7 @@ describe('the console', () => {
     const table = prices.table()
     await Promise.all(Array.from({ length: 300 }, async (_, index) => await table.put(`item ${index % 3}`, `${index}`)))
     await prices.compact()
-    const closed = await client.createStream('closed', { segmentBytes: 1 << 20 })
+    const closed = await client.createStream('closed', { content: 'bytes', segmentBytes: 1 << 20 })
     await closed.append('old needle')
     await closed.trim({ before: 'end' })
     await closed.append('kept needle')
@@ -753,7 +753,7 @@ describe('the console', () => {
     const own = await startConsole(operator)
 
     try {
-      const history = await operator.createStream('history', { segmentBytes: 64 * 1024 })
+      const history = await operator.createStream('history', { content: 'bytes', segmentBytes: 64 * 1024 })
       await Promise.all(Array.from({ length: 30 }, async () => await history.append('x'.repeat(6_000))))
       await operator.cluster.archive.enable({ keepLocalMs: 0 })
       await browser.open(own.link)
@@ -794,7 +794,7 @@ describe('the console', () => {
     }
     const closed = await LocalCluster.start(1, { closed: true })
     const operator = await closed.operator()
-    await operator.createStream('ledger', { replication: 1 })
+    await operator.createStream('ledger', { content: 'bytes', replication: 1 })
     let site = await serve(operator, closed, 0)
 
     try {
@@ -921,7 +921,7 @@ describe('the console', () => {
     if (browser == null) {
       return lacks(this, 'Chromium')
     }
-    const greetings = await client.createStream('greetings')
+    const greetings = await client.createStream('greetings', { content: 'bytes' })
     await greetings.append('hello')
     const own = await startConsole(client, {
       page: fileURLToPath(new URL('../../../examples/browser', import.meta.url))

@@ -59,7 +59,7 @@ describe('three nodes without any feature', () => {
   })
 
   it('append, survive the death of the master, read, prove and lock', async () => {
-    const stream = await client!.createStream('core', { segmentBytes: 64 * 1024 })
+    const stream = await client!.createStream('core', { content: 'bytes', segmentBytes: 64 * 1024 })
     const texts = Array.from({ length: 30 }, (_, number) => `block ${number}`.padEnd(6_000))
     const tokens: string[] = []
     const append = async (some: readonly string[]): Promise<void> => {

@@ -13,7 +13,7 @@ describe('a node that has just joined', () => {
   it('counts the copies of the streams that were created before', async () => {
     cluster = await VirtualCluster.start(3)
     const client = await cluster.operator()
-    const orders = await client.createStream('orders')
+    const orders = await client.createStream('orders', { content: 'bytes' })
 
     const { peerId } = await cluster.joinNode('node-4', client)
     const { countCopies } = client.context.connector.dialer(REDUNDANCY)
@@ -25,8 +25,8 @@ describe('a node that has just joined', () => {
   it('needs no master of the catalog to count the streams that it knows', async () => {
     cluster = await VirtualCluster.start(3)
     const client = await cluster.operator()
-    const orders = await client.createStream('orders')
-    const removed = await client.createStream('removed')
+    const orders = await client.createStream('orders', { content: 'bytes' })
+    const removed = await client.createStream('removed', { content: 'bytes' })
     await client.removeStream('removed', { graceMs: 600_000 })
     await cluster.joinNode('node-4', client)
     await client.status() // The client learns of the new node.

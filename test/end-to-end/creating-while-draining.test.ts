@@ -22,7 +22,7 @@ describe('a cluster with a draining node', () => {
 
   for (const partitions of [1, 2]) {
     it(`creates a stream that wants more copies than nodes remain, with the partition count ${partitions}`, async () => {
-      const orders = await client.createStream('orders', { replication: 3, partitions })
+      const orders = await client.createStream('orders', { content: 'bytes', replication: 3, partitions })
       await orders.append('one')
       expect(cluster.pathsOf(2, orders.id)).to.deep.equal([])
 
@@ -44,7 +44,7 @@ describe('a cluster with a draining node', () => {
       }
     }
 
-    const orders = await client.createStream('orders', { replication: 1, partitions: 2 })
+    const orders = await client.createStream('orders', { content: 'bytes', replication: 1, partitions: 2 })
     const first = cluster.world.machines[0]!.life!.core!.runtime.catalog.firstSegmentOf(orders.id)!
     expect(first.descriptor.shards.map(({ peerId }) => peerId)).not.to.include(draining)
   })

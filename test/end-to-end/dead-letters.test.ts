@@ -112,14 +112,14 @@ describe('dead letters', function () {
   })
 
   it("don't exist for a stream whose groups would be taken for those of another stream", async () => {
-    await client.createStream('clubs')
-    const stream = await client.createStream('clubs/groups')
+    await client.createStream('clubs', { content: 'bytes' })
+    const stream = await client.createStream('clubs/groups', { content: 'bytes' })
 
     expect((await failureOf(stream.group('workers').create())).message).to.contain("clubs/groups can't have groups")
   })
 
   it('are copied once by several members, in any order of their heights, and again after the group was moved back', async () => {
-    const jobs = await client.createStream('jobs', { replication: 1 })
+    const jobs = await client.createStream('jobs', { content: 'bytes', replication: 1 })
     for (let index = 0; index < 12; index++) {
       await jobs.append(`job ${index}`)
     }
@@ -144,7 +144,7 @@ describe('dead letters', function () {
 
   it('stay in the group while they are too large for the target, and are copied once it accepts them', async () => {
     const blockBytesMax = 2 * 1024 * 1024
-    const films = await client.createStream('films', { replication: 1, blockBytesMax })
+    const films = await client.createStream('films', { content: 'bytes', replication: 1, blockBytesMax })
     const dead = await client.createStream('films.dead', { replication: 1, content: 'records' })
     const film = '5'.repeat(1_500_000)
     await films.append(film)
@@ -160,7 +160,7 @@ describe('dead letters', function () {
 
   it('can not be copied to a stream of bytes from records, or to their own stream', async () => {
     const orders = await client.openStream('orders')
-    await client.createStream('bytes', { replication: 1 })
+    await client.createStream('bytes', { content: 'bytes', replication: 1 })
     expect((await failureOf(orders.group('workers', { deadLetters: 'bytes' }).next())).message).to.contain(
       'bytes is a stream of bytes'
     )

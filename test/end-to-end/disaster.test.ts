@@ -207,7 +207,7 @@ describe('a cluster that was destroyed', () => {
 
   it('still admits only those with permissions', async () => {
     const stranger = await connect({ peers: [join(home, CLUSTER_FILE)] })
-    const refused = await failureOf(stranger.createStream('mine'))
+    const refused = await failureOf(stranger.createStream('mine', { content: 'bytes' }))
     await stranger.close()
 
     expect(refused).to.be.instanceOf(NotAllowedError)

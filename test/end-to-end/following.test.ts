@@ -19,7 +19,7 @@ describe('following from a future position', () => {
   before(async () => {
     cluster = await VirtualCluster.start(3)
     client = await cluster.connect()
-    stream = await client.createStream('ledger', { replication: 3, segmentBytes: SEGMENT_BYTES })
+    stream = await client.createStream('ledger', { content: 'bytes', replication: 3, segmentBytes: SEGMENT_BYTES })
   })
 
   after(async () => {

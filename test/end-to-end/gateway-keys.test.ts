@@ -72,7 +72,7 @@ describe('keys at a gateway', () => {
     const refusalsFor = async (whole: string): Promise<string[]> => {
       const refusals = []
       for (const suffix of ['', '/pipelines/copy', '/groups/billing', '/compacted', '/pipelines/copy/groups/billing']) {
-        const refusal = await client.createStream(`${whole}/1${suffix}`).then(() => 'created', String)
+        const refusal = await client.createStream(`${whole}/1${suffix}`, { content: 'bytes' }).then(() => 'created', String)
         refusals.push(refusal.replaceAll(whole, 'NAME'))
       }
       return refusals
@@ -82,6 +82,6 @@ describe('keys at a gateway', () => {
     expect(statuses).to.deep.equal([403, 403, 403, 403, 201])
     expect(existing.map(refusal => refusal.split(':')[0])).to.deep.equal(Array(5).fill('NotAllowedError'))
     expect(await refusalsFor('offers')).to.deep.equal(existing)
-    expect((await client.createStream('other/2')).name).to.equal('other/2')
+    expect((await client.createStream('other/2', { content: 'bytes' })).name).to.equal('other/2')
   })
 })

@@ -156,7 +156,7 @@ describe('a consumer group', () => {
   })
 
   it('continues after blocks that are trimmed before their delivery', async () => {
-    const stream = await client.createStream('trimmed', { segmentBytes: 64 * 1024 })
+    const stream = await client.createStream('trimmed', { content: 'bytes', segmentBytes: 64 * 1024 })
     const group = stream.group('billing', { from: 'start' })
     await group.create()
     const writer = stream.writer()
@@ -194,7 +194,7 @@ describe('a consumer group', () => {
 
   for (const [partitions, size] of [[1, 1], [1, 10], [4, 1]] as const) {
     it(`passes on all that a busy member hasn't begun, with ${partitions} partitions and batches of ${size}`, async () => {
-      const stream = await client.createStream(`slowed-${partitions}-${size}`, { partitions })
+      const stream = await client.createStream(`slowed-${partitions}-${size}`, { content: 'bytes', partitions })
       await Promise.all(Array.from({ length: 300 }, async (_, index) => await stream.append(String(index))))
       const ending = new AbortController()
       const { signal } = ending
@@ -451,7 +451,7 @@ describe('a consumer group', () => {
     expect(await group.next()).to.equal(undefined)
     await group.close()
 
-    const deleted = (await client.createStream('deleted')).group('billing')
+    const deleted = (await client.createStream('deleted', { content: 'bytes' })).group('billing')
     await deleted.create()
     const waiting = deleted.next().catch((err: unknown) => err)
     await eventually('a member has joined', async () => (await deleted.members()).length > 0)
@@ -465,7 +465,7 @@ describe('a consumer group', () => {
   })
 
   it('keeps its settings when a new deployment requests others, until an admin changes them', async () => {
-    const stream = await client.createStream('redeployed')
+    const stream = await client.createStream('redeployed', { content: 'bytes' })
     await stream.group('billing', { order: 'strict', maxDeliveries: 5, from: 'start' }).create()
     const warnings: string[] = []
     const note = ({ message, code }: Error & { code?: string }): void => {
@@ -497,7 +497,7 @@ describe('a consumer group', () => {
   })
 
   it('rejects invalid requests', async () => {
-    const stream = await client.createStream('bytes')
+    const stream = await client.createStream('bytes', { content: 'bytes' })
     const refused = async (work: Promise<unknown>): Promise<unknown> =>
       await work.then(() => undefined, (err: unknown) => err)
     expect(await refused(stream.group('keys', { order: 'key' }).create())).to.be.instanceOf(InvalidArgumentError).with
@@ -506,7 +506,7 @@ describe('a consumer group', () => {
     expect(await refused(stream.group('any', { order: 'strict' }).create())).to.be.instanceOf(GroupDiffersError)
       .with.property('message').that.contains('delete the group and make it again')
     expect(await refused(stream.group('any').alter({ sessionTimeoutMs: 5 }))).to.be.instanceOf(InvalidArgumentError)
-    expect(await refused(client.createStream('bytes/groups/mine'))).to.have.property('name', 'NotAllowedError')
+    expect(await refused(client.createStream('bytes/groups/mine', { content: 'bytes' }))).to.have.property('name', 'NotAllowedError')
     expect(await refused((await client.openStream('bytes/groups/any')).append('forged'))).to.have.property(
       'name',
       'NotAllowedError'

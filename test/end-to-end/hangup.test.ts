@@ -40,7 +40,7 @@ describe('a node that receives SIGHUP', () => {
       const { addresses } = await serving()
       child.kill('SIGHUP')
       await using client = await connect({ peers: addresses, keyFile: join(data, 'operator.key') })
-      const stream = await client.createStream('orders', { replication: 1 })
+      const stream = await client.createStream('orders', { content: 'bytes', replication: 1 })
       expect(await stream.append('one')).to.include({ height: 0 })
     } finally {
       child.kill('SIGTERM')

@@ -687,7 +687,7 @@ describe('reads over HTTP', () => {
 
     it('are closed if their headers or their bodies take too long', async () => {
       await operator.access.grant({ subject: '*', rights: ['append'], streams: 'orders-public' })
-      await operator.createStream('orders-public')
+      await operator.createStream('orders-public', { content: 'bytes' })
       const [slowHeaders, slowBody] = [await http.connect(), await http.connect()]
       slowHeaders.write('GET /v1/openapi.json HTTP/1.1\r\n')
       slowBody.write('POST /v1/stream/orders-public HTTP/1.1\r\nHost: localhost\r\nContent-Length: 9\r\n\r\n1')

@@ -134,7 +134,7 @@ describe('Kafka clients', function () {
 
   it('skip erased records, which they read before, and reach the end after them (where kcat is installed)', async function () {
     needs(this, 'kcat')
-    const stream = await (await cluster.connect()).createStream('people')
+    const stream = await (await cluster.connect()).createStream('people', { content: 'bytes' })
     await Promise.all(['Alan', 'Ada', 'Grace'].map(async name => await stream.append(name)))
     await stream.append('Edsger')
     const read = async (): Promise<string> =>
@@ -155,7 +155,7 @@ describe('Kafka clients', function () {
   it('find a stream of bytes, and offsets by time (where kcat is installed)', async function () {
     needs(this, 'kcat')
     const client = await cluster.connect()
-    const stream = await client.createStream('plain')
+    const stream = await client.createStream('plain', { content: 'bytes' })
     await stream.append('one')
     const { timestamp } = await stream.append('two')
     expect(
@@ -192,7 +192,7 @@ describe('Kafka clients', function () {
 
   it('count offsets up within a batch, in which no segment ends', async function () {
     // a batch takes three frames, and a segment has space for eight
-    const stream = await (await cluster.connect()).createStream('batches', { segmentBytes: 256 * 1024 })
+    const stream = await (await cluster.connect()).createStream('batches', { content: 'bytes', segmentBytes: 256 * 1024 })
     const producer = new kafkajs.Kafka(kafkaJsOptions()).producer({})
     await producer.connect()
     const offsets: number[] = []

@@ -69,7 +69,7 @@ describe('a record of 8 MiB', () => {
   })
 
   it('needs the setting, which applies to open writers and can only be raised', async () => {
-    const stream = await client.createStream('raised')
+    const stream = await client.createStream('raised', { content: 'bytes' })
     await stream.append('small')
     expect(await failureOf(stream.append(value))).to.be.instanceOf(TooLargeError).and.include({
       limit: BLOCK_BYTES_MAX

@@ -12,7 +12,7 @@ describe('an append immediately after a lock', () => {
     try {
       const client = await cluster.operator()
       for (let number = 0; number < STREAMS; number++) {
-        const stream = await client.createStream(`orders-${number}`)
+        const stream = await client.createStream(`orders-${number}`, { content: 'bytes' })
         await stream.lock()
 
         expect(await failureOf(stream.append('late'))).to.be.instanceOf(StreamLockedError)

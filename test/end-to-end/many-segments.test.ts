@@ -17,7 +17,7 @@ describe('a stream of many segments', () => {
   before(async () => {
     cluster = await VirtualCluster.start(4)
     client = await cluster.connect()
-    stream = await client.createStream('ledger', { replication: 3, segmentBytes: SEGMENT_BYTES })
+    stream = await client.createStream('ledger', { content: 'bytes', replication: 3, segmentBytes: SEGMENT_BYTES })
   })
 
   after(async () => {

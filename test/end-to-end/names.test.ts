@@ -19,7 +19,7 @@ describe('names of streams', () => {
 
   it('are taken once when clients of different nodes create the same one concurrently', async () => {
     const clients = await Promise.all([0, 1, 2].map(async index => await cluster.connect([index])))
-    const results = await Promise.allSettled(clients.map(async client => await client.createStream('wanted')))
+    const results = await Promise.allSettled(clients.map(async client => await client.createStream('wanted', { content: 'bytes' })))
 
     const made = results.flatMap(result => result.status === 'fulfilled' ? [result.value] : [])
     const refused = results.flatMap(result => result.status === 'rejected' ? [result.reason as Error] : [])
@@ -34,7 +34,7 @@ describe('names of streams', () => {
   })
 
   it('can be requested by any number of concurrent calls over a connection that has just opened', async () => {
-    const { id } = await (await cluster.connect()).createStream('popular')
+    const { id } = await (await cluster.connect()).createStream('popular', { content: 'bytes' })
     // one node, asked by a client that isn't connected to it
     const client = await cluster.connect([0])
     const streams = await Promise.all(Array.from({ length: 500 }, async () => await client.openStream('popular')))

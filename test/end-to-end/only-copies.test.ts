@@ -20,7 +20,7 @@ describe('the removal of a dead node with the only copy of a stream', () => {
   beforeEach(async () => {
     cluster = await VirtualCluster.start(4, { gossipLoss: 1 })
     client = await cluster.operator()
-    const orders = await client.createStream('orders', { replication: 1 })
+    const orders = await client.createStream('orders', { content: 'bytes', replication: 1 })
     await orders.append('one')
     id = orders.id
   })
@@ -123,7 +123,7 @@ describe('a node with the only copy of a stream', () => {
     for (const index of [1, 2, 5]) {
       await client.cluster.drain(peerOf(index))
     }
-    const orders = await client.createStream('orders')
+    const orders = await client.createStream('orders', { content: 'bytes' })
     for (const index of [1, 2, 5]) {
       await client.cluster.resume(peerOf(index))
     }
@@ -146,7 +146,7 @@ describe('a node with the only copy of a stream', () => {
 
   it('is still needed if all other nodes are draining or lost', async () => {
     await start(4, { lostAfterMs: 2_000 })
-    const orders = await client.createStream('orders', { replication: 1 })
+    const orders = await client.createStream('orders', { content: 'bytes', replication: 1 })
     await assign(orders, [0])
     await orders.append('one')
     await orders.lock()
@@ -162,7 +162,7 @@ describe('a node with the only copy of a stream', () => {
 
   it("isn't removed by force together with the node that has the other copy", async () => {
     await start(5, {})
-    const orders = await client.createStream('orders', { replication: 2 })
+    const orders = await client.createStream('orders', { content: 'bytes', replication: 2 })
     await assign(orders, [3, 4])
     await orders.append('only there')
     await orders.lock()
@@ -178,7 +178,7 @@ describe('a node with the only copy of a stream', () => {
 
   it("isn't removed by force while the other copy is on a draining node, and the error says so", async () => {
     await start(5, {})
-    const orders = await client.createStream('orders', { replication: 2 })
+    const orders = await client.createStream('orders', { content: 'bytes', replication: 2 })
     await assign(orders, [3, 4])
     await orders.lock()
     await cluster.sleep(3_000)
@@ -192,7 +192,7 @@ describe('a node with the only copy of a stream', () => {
   for (const isDraining of [true, false]) {
     it(`isn't removed by force if ${isDraining ? 'an earlier' : "the removal's"} drain is cancelled`, async () => {
       await start(4, {})
-      const orders = await client.createStream('orders', { replication: 1 })
+      const orders = await client.createStream('orders', { content: 'bytes', replication: 1 })
       await assign(orders, [0])
       if (isDraining) {
         await client.cluster.drain(peerOf(3))
@@ -219,7 +219,7 @@ describe('a node with the only copy of a stream', () => {
 
   it("doesn't move the stream to a drained node, although it is cut off from the catalog", async () => {
     await start(6, {})
-    const orders = await client.createStream('orders', { replication: 1 })
+    const orders = await client.createStream('orders', { content: 'bytes', replication: 1 })
     await assign(orders, [4])
     await orders.append('one')
     await cluster.stopNode(5)
@@ -257,7 +257,7 @@ describe('a node with the only copy of a stream', () => {
 
   it('keeps the drain of another operator if a forced removal is refused', async () => {
     await start(4, {})
-    const orders = await client.createStream('orders', { replication: 1 })
+    const orders = await client.createStream('orders', { content: 'bytes', replication: 1 })
     await assign(orders, [0])
     await cluster.sleep(3_000)
     const remover = await cluster.operator()
@@ -283,7 +283,7 @@ describe('a node with the only copy of a stream', () => {
   /** Starts a stream on the fifth node. The fourth node dies when it is asked to open the stream's next segment. */
   async function startWithFailingSuccessor (options: VirtualOptions = {}): Promise<Stream> {
     await start(5, options)
-    const orders = await client.createStream('orders', { replication: 1 })
+    const orders = await client.createStream('orders', { content: 'bytes', replication: 1 })
     await assign(orders, [4])
     await orders.append('one')
     await cluster.sleep(3_000)
@@ -351,7 +351,7 @@ describe('a node with the only copy of a stream', () => {
   for (const state of ['up', 'down']) {
     it(`isn't removed by force while it is ${state}, if only it can open the stream's next segment`, async () => {
       await start(5, {})
-      const orders = await client.createStream('orders', { replication: 1 })
+      const orders = await client.createStream('orders', { content: 'bytes', replication: 1 })
       await assign(orders, [4])
       await orders.append('one')
       await cluster.sleep(3_000)
@@ -378,7 +378,7 @@ describe('a node with the only copy of a stream', () => {
 
   it("isn't needed for a locked stream whose last shard is down, once that segment has another copy", async () => {
     await start(5, { trimDelayMs: 3_600_000 })
-    const orders = await client.createStream('orders', { replication: 1 })
+    const orders = await client.createStream('orders', { content: 'bytes', replication: 1 })
     await assign(orders, [4])
     await orders.append('one')
     await cluster.sleep(3_000)
@@ -437,7 +437,7 @@ describe('a node with the only copy of a stream', () => {
     const { signer } = readTicket(await client.cluster.replace(peerOf(3)))
     await cluster.startNode(3)
     await cluster.sleep(5_000)
-    const orders = await client.createStream('orders', { replication: 1 })
+    const orders = await client.createStream('orders', { content: 'bytes', replication: 1 })
     await assign(orders, [3])
     await orders.append('only there')
     await cluster.stopNode(3)

@@ -69,7 +69,7 @@ describe('a stream with partitions', () => {
     })
 
     it('may be an ordinary stream', async () => {
-      const plain = await client.createStream('plain')
+      const plain = await client.createStream('plain', { content: 'bytes' })
       await plain.append('one')
       const whole = await client.openStream('plain')
 
@@ -216,7 +216,7 @@ describe('a stream with partitions', () => {
       const calls: Array<() => Promise<unknown>> = [
         async () => create(0),
         async () => create(1025),
-        async () => client.createStream('x'.repeat(254), { partitions: 2 }),
+        async () => client.createStream('x'.repeat(254), { content: 'bytes', partitions: 2 }),
         async () => orders.alter({ partitions: 1 }),
         async () => orders.append({ value: 'x' }, { partition: 2 }),
         async () => collect(orders.stream({ from: '2:0' }))
@@ -290,7 +290,7 @@ describe('a stream with partitions', () => {
     })
 
     it('fails a call with a height or a token that is the first to notice them', async () => {
-      const plain = await client.createStream(`orders-${made++}`)
+      const plain = await client.createStream(`orders-${made++}`, { content: 'bytes' })
       const { token } = await plain.append('one')
       await grow(plain, 2)
 

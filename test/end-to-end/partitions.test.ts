@@ -35,7 +35,7 @@ describe('partitions on nodes', () => {
   before(async () => {
     cluster = await VirtualCluster.start(3)
     client = await cluster.connect()
-    await client.createStream('first', SMALL)
+    await client.createStream('first', { content: 'bytes', ...SMALL })
     peer = cluster.newPeer()
     node = cluster.file.nodes[0]!
     calls = {
@@ -242,7 +242,7 @@ describe('partitions on nodes', () => {
   })
 
   it('can be written and read as soon as they are created, though most are still being opened', async () => {
-    const { partitions } = await client.createStream('wide', { ...SMALL, partitions: 40 })
+    const { partitions } = await client.createStream('wide', { content: 'bytes', ...SMALL, partitions: 40 })
     const last = partitions.at(-1)!
     const [read, appended] = await Promise.all([partitions.at(-2)!.poll(), last.append('first')])
 

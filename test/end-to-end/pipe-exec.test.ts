@@ -74,8 +74,8 @@ describe('--exec', () => {
 
   it('stops at a command that answers a block more than once, and does not use the extra answer for another block', async () => {
     const client = await cluster.operator()
-    const source = await client.createStream('source', { replication: 1 })
-    const target = await client.createStream('twice', { replication: 1 })
+    const source = await client.createStream('source', { content: 'bytes', replication: 1 })
+    const target = await client.createStream('twice', { content: 'bytes', replication: 1 })
     const writer = source.writer()
     for (let n = 0; n < 200; n++) {
       writer.write(`${n}`)
@@ -90,7 +90,7 @@ describe('--exec', () => {
   })
 
   it('ends a command that does not end with its input', async () => {
-    await (await cluster.operator()).createStream('deaf', { replication: 1 })
+    await (await cluster.operator()).createStream('deaf', { content: 'bytes', replication: 1 })
     const { done, stderr, stop } = pipe('deaf', 'echo started >&2; sleep 1000; echo')
     await eventually('its program has started', () => stderr.text.includes('started'))
     stop()
@@ -100,7 +100,7 @@ describe('--exec', () => {
 
   it('stops consume if the shell does not start, and leaves the block to others', async () => {
     const client = await cluster.operator()
-    const jobs = await client.createStream('jobs', { replication: 1 })
+    const jobs = await client.createStream('jobs', { content: 'bytes', replication: 1 })
     await jobs.append('one')
     const consume = ['consume', 'jobs', '--group', 'workers', '--from', 'start', '--limit', '1', '--exec']
     // a member that takes more than five seconds to leave counts as crashed, and its block as delivered

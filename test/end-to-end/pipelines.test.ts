@@ -52,8 +52,8 @@ describe('a pipeline', () => {
     Array.from({ length: to }, (_, n) => n).filter(filter).map(map)
 
   it('writes the result for each block once, in order, and resumes at its last position', async () => {
-    const source = await client.createStream('a')
-    const target = await client.createStream('b')
+    const source = await client.createStream('a', { content: 'bytes' })
+    const target = await client.createStream('b', { content: 'bytes' })
     const isOdd = (n: number): boolean => n % 2 === 1
     const options = {
       name: 'doubles',
@@ -67,8 +67,8 @@ describe('a pipeline', () => {
   })
 
   it('does so when three instances run concurrently, and ends with its source', async () => {
-    const source = await client.createStream('c')
-    const target = await client.createStream('d')
+    const source = await client.createStream('c', { content: 'bytes' })
+    const target = await client.createStream('d', { content: 'bytes' })
     const pipes = [client, await cluster.connect(), await cluster.connect()].map(async (client, index) => {
       await (await client.openStream('c')).pipe(await client.openStream('d'), {
         name: 'copy',
@@ -82,8 +82,8 @@ describe('a pipeline', () => {
   })
 
   it('stops at a block that can not be mapped, and skips none', async () => {
-    const source = await client.createStream('e')
-    const target = await client.createStream('f')
+    const source = await client.createStream('e', { content: 'bytes' })
+    const target = await client.createStream('f', { content: 'bytes' })
     await write(source, 0, 10)
     const map = (block: StreamBlock): string => {
       if (text(block) === '7') {
@@ -99,8 +99,8 @@ describe('a pipeline', () => {
   })
 
   it('finds its position after the master has forgotten it because of many other producers', async () => {
-    const source = await client.createStream('j')
-    const target = await client.createStream('k')
+    const source = await client.createStream('j', { content: 'bytes' })
+    const target = await client.createStream('k', { content: 'bytes' })
     await write(source, 0, 20)
     await pipeUntil(source, target, 20, { name: 'quiet' })
     for (let n = 0; n <= PRODUCERS_MAX; n += 64) {
@@ -117,8 +117,8 @@ describe('a pipeline', () => {
   })
 
   it('does not process blocks again that it left out', async () => {
-    const source = await client.createStream('l')
-    const target = await client.createStream('m')
+    const source = await client.createStream('l', { content: 'bytes' })
+    const target = await client.createStream('m', { content: 'bytes' })
     const looked: number[] = []
     const map = (block: StreamBlock): undefined => {
       looked.push(Number(text(block)))
@@ -136,8 +136,8 @@ describe('a pipeline', () => {
   })
 
   it('starts again after its last block if it is deleted while it runs', async () => {
-    const source = await client.createStream('p')
-    const target = await client.createStream('q')
+    const source = await client.createStream('p', { content: 'bytes' })
+    const target = await client.createStream('q', { content: 'bytes' })
     await write(source, 0, 10)
     const piping = source.pipe(target, { name: 'again' })
     await eventually('ten blocks', async () => (await read(target)).length === 10)
@@ -149,8 +149,8 @@ describe('a pipeline', () => {
   })
 
   it('starts with the remaining blocks of a trimmed stream', async () => {
-    const source = await client.createStream('n')
-    const target = await client.createStream('o')
+    const source = await client.createStream('n', { content: 'bytes' })
+    const target = await client.createStream('o', { content: 'bytes' })
     await write(source, 0, 20)
     await source.trim({ before: 'end' })
     await write(source, 20, 30)
@@ -160,8 +160,8 @@ describe('a pipeline', () => {
   })
 
   it('continues though its source was trimmed since, if it had read all of that', async () => {
-    const source = await client.createStream('r')
-    const target = await client.createStream('s')
+    const source = await client.createStream('r', { content: 'bytes' })
+    const target = await client.createStream('s', { content: 'bytes' })
     await write(source, 0, 10)
     await pipeUntil(source, target, 10, { name: 'daily' })
     await source.trim({ before: 'end' })
@@ -182,12 +182,12 @@ describe('a pipeline', () => {
   })
 
   it('names a remedy that works if its source was created again', async () => {
-    const first = await client.createStream('renewed')
-    const target = await client.createStream('kept')
+    const first = await client.createStream('renewed', { content: 'bytes' })
+    const target = await client.createStream('kept', { content: 'bytes' })
     await write(first, 0, 3)
     await pipeUntil(first, target, 3, { name: 'daily' })
     await first.remove()
-    const second = await client.createStream('renewed')
+    const second = await client.createStream('renewed', { content: 'bytes' })
     await write(second, 3, 5)
     const failure = await second.pipe(target, { name: 'daily' }).catch((err: unknown) => err)
     expect(failure).to.be.instanceOf(InvalidArgumentError)
@@ -199,8 +199,8 @@ describe('a pipeline', () => {
   })
 
   it('has written the results of a slow map, both while it runs and when it is stopped', async () => {
-    const source = await client.createStream('t')
-    const target = await client.createStream('u')
+    const source = await client.createStream('t', { content: 'bytes' })
+    const target = await client.createStream('u', { content: 'bytes' })
     const mapped: number[] = []
     const map = async (block: StreamBlock): Promise<Uint8Array> => {
       mapped.push(block.height)
@@ -219,8 +219,8 @@ describe('a pipeline', () => {
   })
 
   it('does not start from the beginning if it was killed before its first checkpoint, and then forgotten', async () => {
-    const source = await client.createStream('v')
-    const target = await client.createStream('w', { segmentBytes: 64 * 1024 })
+    const source = await client.createStream('v', { content: 'bytes' })
+    const target = await client.createStream('w', { content: 'bytes', segmentBytes: 64 * 1024 })
     await write(source, 0, 10)
     const dying = await cluster.connect()
     const piping = (await dying.openStream('v')).pipe(await dying.openStream('w'), { name: 'killed' }).catch(() => {})
@@ -247,8 +247,8 @@ describe('a pipeline', () => {
       after: (ms: number, call: () => void) => systemClock.after(ms === 1_000 ? 10 : ms, call)
     }
     const own = await cluster.connect(undefined, { clock })
-    const source = await client.createStream('seldom')
-    const target = await client.createStream('busy', { segmentBytes: 64 * 1024 })
+    const source = await client.createStream('seldom', { content: 'bytes' })
+    const target = await client.createStream('busy', { content: 'bytes', segmentBytes: 64 * 1024 })
     const ending = new AbortController()
     await write(source, 0, 2)
     const piping = (await own.openStream('seldom')).pipe(await own.openStream('busy'), {
@@ -278,8 +278,8 @@ describe('a pipeline', () => {
   })
 
   it('can be verified from its start', async () => {
-    const source = await client.createStream('x')
-    const target = await client.createStream('y')
+    const source = await client.createStream('x', { content: 'bytes' })
+    const target = await client.createStream('y', { content: 'bytes' })
     await write(source, 0, 10)
     const begun = pipeUntil(source, target, 5, { name: 'late', from: 'end' })
     await eventually('it runs', async () => await target.pipeline('late').info().then(() => true, () => false))
@@ -296,8 +296,8 @@ describe('a pipeline', () => {
   })
 
   it('copies the largest block that a stream accepts', async () => {
-    const source = await client.createStream('largest')
-    const target = await client.createStream('copies')
+    const source = await client.createStream('largest', { content: 'bytes' })
+    const target = await client.createStream('copies', { content: 'bytes' })
     await source.append(Buffer.alloc(BLOCK_BYTES_MAX))
     expect(await source.append(Buffer.alloc(BLOCK_BYTES_MAX + 1)).catch((err: unknown) => err)).to.be.instanceOf(
       TooLargeError
@@ -310,8 +310,8 @@ describe('a pipeline', () => {
   it('copies between clusters', async () => {
     const other = await VirtualCluster.start(1)
     try {
-      const source = await client.createStream('g')
-      const target = await (await other.connect()).createStream('g', { replication: 1 })
+      const source = await client.createStream('g', { content: 'bytes' })
+      const target = await (await other.connect()).createStream('g', { content: 'bytes', replication: 1 })
       await write(source, 0, 100)
       await source.lock()
       await source.pipe(target, { name: 'mirror' })
@@ -322,8 +322,8 @@ describe('a pipeline', () => {
   })
 
   it('keeps its source from getting the durability interval, until it is deleted', async () => {
-    const source = await client.createStream('durable', { partitions: 2 })
-    const target = await client.createStream('durable-copy')
+    const source = await client.createStream('durable', { content: 'bytes', partitions: 2 })
+    const target = await client.createStream('durable-copy', { content: 'bytes' })
     await write(source, 0, 3)
     await pipeUntil(source, target, 3, { name: 'copy' })
     expect(await source.alter({ durability: 'interval' }).catch((err: unknown) => err))
@@ -334,8 +334,8 @@ describe('a pipeline', () => {
   })
 
   it('rejects invalid requests', async () => {
-    const source = await client.createStream('h')
-    const careless = await client.createStream('i', { durability: 'interval' })
+    const source = await client.createStream('h', { content: 'bytes' })
+    const careless = await client.createStream('i', { content: 'bytes', durability: 'interval' })
     const refused = async (work: Promise<unknown>): Promise<unknown> =>
       await work.then(() => undefined, (err: unknown) => err)
     expect(await refused(source.pipe(source, { name: 'loop' }))).to.be.instanceOf(InvalidArgumentError).with.property(

@@ -30,14 +30,14 @@ describe('a quota', () => {
   it('of streams rejects another one, until one of them is purged', async () => {
     await operator.access.grant({ subject: alice.peerId, rights: ['create'], streams: 'few.*', quota: { streams: 1 } })
     expect((await alice.access.list()).map(({ quota }) => quota)).to.deep.equal([{ streams: 1 }])
-    await alice.createStream('few.a', small)
+    await alice.createStream('few.a', { content: 'bytes', ...small })
 
-    expect(await failureOf(alice.createStream('few.b', small))).to.be.instanceOf(QuotaError).that.includes({
+    expect(await failureOf(alice.createStream('few.b', { content: 'bytes', ...small }))).to.be.instanceOf(QuotaError).that.includes({
       what: 'streams',
       limit: 1,
       retryable: true
     })
-    await bob.createStream('bob.few', small)
+    await bob.createStream('bob.few', { content: 'bytes', ...small })
   })
 
   it("of streams counts consumer groups, and limits the catalog's space for access lists", async () => {
@@ -47,7 +47,7 @@ describe('a quota', () => {
       streams: 'lists.*',
       quota: { streams: 2 }
     })
-    const stream = await alice.createStream('lists.a', small)
+    const stream = await alice.createStream('lists.a', { content: 'bytes', ...small })
     await stream.group('first').create()
     expect(await failureOf(stream.group('second').create())).to.be.instanceOf(QuotaError).that.includes({
       what: 'streams',
@@ -71,7 +71,7 @@ describe('a quota', () => {
       streams: 'one.*',
       quota: { roomBytes: small.segmentBytes * small.replication }
     })
-    const stream = await alice.createStream('one.a', small)
+    const stream = await alice.createStream('one.a', { content: 'bytes', ...small })
     await stream.append('first')
     await stream.alter({ retention: { segments: 3 } })
     await eventually('the settings are others', async () => (await stream.info()).settings.retention?.segments === 3)
@@ -83,8 +83,8 @@ describe('a quota', () => {
     const roomBytes = 5 * small.segmentBytes * small.replication
     await operator.access.grant({ subject: alice.peerId, rights: ['create'], streams: 'room.*', quota: { roomBytes } })
     const [stream, other] = await Promise.all([
-      alice.createStream('room.a', small),
-      bob.createStream('bob.room', small)
+      alice.createStream('room.a', { content: 'bytes', ...small }),
+      bob.createStream('bob.room', { content: 'bytes', ...small })
     ])
     const writeTo = async (of: typeof stream): Promise<void> => {
       const writer = of.writer()
@@ -99,7 +99,7 @@ describe('a quota', () => {
     const [over] = await Promise.all([failureOf(writeTo(stream)), writeTo(other)])
     expect(over).to.be.instanceOf(QuotaError).that.includes({ what: 'room', limit: roomBytes, subject: alice.peerId })
     expect((await stream.info()).segments.length).to.be.within(4, 5)
-    expect(await failureOf(alice.createStream('room.b', small))).to.be.instanceOf(QuotaError)
+    expect(await failureOf(alice.createStream('room.b', { content: 'bytes', ...small }))).to.be.instanceOf(QuotaError)
 
     const newest = async (): Promise<readonly string[]> =>
       (await stream.info()).segments.at(-1)!.shards.map(({ peerId }) => peerId)
@@ -124,7 +124,7 @@ describe('a quota', () => {
       streams: 'tight.*',
       quota: { roomBytes: 3 * small.segmentBytes * small.replication }
     })
-    const stream = await alice.createStream('tight.a', small)
+    const stream = await alice.createStream('tight.a', { content: 'bytes', ...small })
     const fill = async (): Promise<void> => {
       // the segments within the quota must fill before the deadline, or that is the error
       const writer = stream.writer({ deadlineMs: patienceMs(3_000) })
@@ -143,7 +143,7 @@ describe('a quota', () => {
     await stream.append('there is room again')
     const other = await eventually(
       'another stream has what the first one gave up',
-      async () => await alice.createStream('tight.b', small).catch(() => undefined)
+      async () => await alice.createStream('tight.b', { content: 'bytes', ...small }).catch(() => undefined)
     )
     await other.remove({ graceMs: 0 })
 
@@ -154,7 +154,7 @@ describe('a quota', () => {
   })
 
   it('of bytes per second slows down its writers and readers, and gives an error to those with short deadlines', async () => {
-    const stream = await operator.createStream('slow', small)
+    const stream = await operator.createStream('slow', { content: 'bytes', ...small })
     const grant = async (bytesPerSecond: number): Promise<unknown> =>
       await operator.access.grant({
         subject: alice.peerId,

@@ -64,7 +64,7 @@ describe('a refused command', () => {
   }
 
   it('is one that omits a field whose zero gives up data', async () => {
-    const stream = await client.createStream('omitted')
+    const stream = await client.createStream('omitted', { content: 'bytes' })
     await stream.append('kept')
     const streamId = idToHash(stream.id)
     const runs = encodeRuns([{ from: 0, to: 1 }])

@@ -28,7 +28,7 @@ describe('a removed stream', () => {
   const filesOf = (stream: string): string[] => [0, 1, 2].flatMap(index => cluster.pathsOf(index, stream))
 
   it('rejects readers and writers, is not listed, and can be restored unchanged with its groups', async () => {
-    const orders = await alice.createStream('orders')
+    const orders = await alice.createStream('orders', { content: 'bytes' })
     await orders.append('first')
     await orders.group('billing', { from: 'start' }).create()
     const following = failureOf(collect(orders.stream({ follow: true })))
@@ -62,10 +62,10 @@ describe('a removed stream', () => {
   })
 
   it('leaves its name to a new one, which is never mistaken for it', async () => {
-    const before = await alice.createStream('reused')
+    const before = await alice.createStream('reused', { content: 'bytes' })
     await before.append('old')
     await before.remove()
-    const after = await alice.createStream('reused')
+    const after = await alice.createStream('reused', { content: 'bytes' })
     await after.append('new')
 
     expect(after.id).to.not.equal(before.id)
@@ -78,7 +78,7 @@ describe('a removed stream', () => {
   })
 
   it('is deleted on all nodes after its grace period, also on one that was away', async () => {
-    const gone = await alice.createStream('gone', { segmentBytes: 64 * 1024, frameBytesMax: 4096 })
+    const gone = await alice.createStream('gone', { content: 'bytes', segmentBytes: 64 * 1024, frameBytesMax: 4096 })
     const writer = gone.writer()
     for (let block = 0; block < 150; block++) {
       writer.write(Buffer.alloc(1024))

@@ -148,7 +148,7 @@ const EFFECTS: Readonly<Record<string, Effect>> = {
   'create a stream': {
     deniedBy: { topic: ['CREATE', 'DESCRIBE'], cluster: ['CREATE'] },
     ways: {
-      createStream: native(async ({ client, name }) => await client.createStream(`${name}.new`)),
+      createStream: native(async ({ client, name }) => await client.createStream(`${name}.new`, { content: 'bytes' })),
       PUT: http('PUT', ({ name }) => `stream/${name}.new`),
       CreateTopics: createTopic([])
     }
@@ -157,7 +157,7 @@ const EFFECTS: Readonly<Record<string, Effect>> = {
     deniedBy: { topic: ['CREATE', 'ALTER', 'DESCRIBE', 'ALTER_CONFIGS'], cluster: ['CREATE'] },
     ways: {
       configureStream: native(async ({ client, name }) => {
-        const { id } = await client.createStream(`${name}.new`)
+        const { id } = await client.createStream(`${name}.new`, { content: 'bytes' })
         await client.cluster.archive.configureStream(id, { archive: false })
       }),
       CreateTopics: createTopic([{ name: 'remote.storage.enable', value: 'false' }])

@@ -14,7 +14,7 @@ describe('a cluster of five nodes', () => {
   it('shrinks to one node, by draining and removing the others in turn', async () => {
     cluster = await VirtualCluster.start(5, { gossipLoss: 1 })
     const client = await cluster.operator()
-    const orders = await client.createStream('orders')
+    const orders = await client.createStream('orders', { content: 'bytes' })
     await orders.append('one')
 
     for (const { peerId } of cluster.file.nodes.slice(1)) {

@@ -18,7 +18,7 @@ describe('trimming', () => {
   before(async () => {
     cluster = await VirtualCluster.start(3, { trimDelayMs: TRIM_DELAY_MS })
     client = await cluster.connect()
-    stream = await client.createStream('orders', { segmentBytes: 64 * KiB })
+    stream = await client.createStream('orders', { content: 'bytes', segmentBytes: 64 * KiB })
     await fill(40)
   })
 

@@ -32,7 +32,7 @@ describe('monitoring a cluster', () => {
     )
 
   it('counts exactly the written and read blocks', async () => {
-    const stream = await client.createStream('counted')
+    const stream = await client.createStream('counted', { content: 'bytes' })
     // the catalog's blocks count too: one for the stream, and one for each node, which announces its addresses after
     // its start
     const before = await eventually('a catalog that is at rest', async () => {
@@ -71,7 +71,7 @@ describe('monitoring a cluster', () => {
     const seriesOf = (text: string): number =>
       text.split('\n').filter(line => line !== '' && !line.startsWith('#')).length
     for (let index = 0; index < 10; index++) {
-      await client.createStream(`stream-${index}`)
+      await client.createStream(`stream-${index}`, { content: 'bytes' })
     }
     // eleven streams and the catalog
     const texts = await eventually('a master for each stream', async () => {

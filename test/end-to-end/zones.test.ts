@@ -43,7 +43,7 @@ describe('the reports on copies and zones', () => {
   }
 
   it('name the zone that has a majority while another one is down, and nothing once that is back', async () => {
-    const stream = await operator.createStream('orders', { segmentBytes: 64 * 1024 })
+    const stream = await operator.createStream('orders', { content: 'bytes', segmentBytes: 64 * 1024 })
     await fill(stream)
     await eventually('every stream is in three zones', async () => await risks() === '')
     await cluster.stopNode(IN_ZONE_C)
@@ -75,7 +75,7 @@ describe('the reports on copies and zones', () => {
   })
 
   it("don't count a copy that a node has no space for, after a raise of the replication", async () => {
-    const stream = await operator.createStream('payments', { replication: 1, segmentBytes: 2 * MIB })
+    const stream = await operator.createStream('payments', { content: 'bytes', replication: 1, segmentBytes: 2 * MIB })
     await stream.append(Buffer.alloc(200_000))
     const holder = cluster.indexOf((await stream.info()).segments[0]!.shards[0]!.peerId)
     const full = (holder + 1) % ZONES.length

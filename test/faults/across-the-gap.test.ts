@@ -37,8 +37,8 @@ describe('across the gap of a recovery', () => {
     cluster = await LocalCluster.start(4, { kafkaPorts })
     const operator = await cluster.operator()
     const { signal } = stop
-    source = await operator.createStream('orders', { ...SETTINGS, replication: 1 })
-    target = await operator.createStream('copies', SETTINGS)
+    source = await operator.createStream('orders', { content: 'bytes', ...SETTINGS, replication: 1 })
+    target = await operator.createStream('copies', { content: 'bytes', ...SETTINGS })
     const { peerId } = (await source.info()).segments[0]!.shards[0]!
     writer = source.writer()
     for (const text of OLD) {

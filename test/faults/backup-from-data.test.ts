@@ -59,7 +59,7 @@ describe('a backup from the files of stopped nodes', () => {
     const client = await old.operator()
     const names = ['open', 'sealed', 'locked', 'trimmed', 'unchanged']
     const [open, sealed, locked, trimmed] = await Promise.all(names.map(async name => {
-      const stream = await client.createStream(name)
+      const stream = await client.createStream(name, { content: 'bytes' })
       await stream.append('backed up')
       return stream
     }))
@@ -71,7 +71,7 @@ describe('a backup from the files of stopped nodes', () => {
     await sealed!.append('later')
     await locked!.lock()
     await trimmed!.trim({ before: 'end' })
-    await (await client.createStream('new')).append('later')
+    await (await client.createStream('new', { content: 'bytes' })).append('later')
 
     expect(await failureOf(backupFromData(folder, [old.data(0)], { signal }))).to.be.instanceOf(DirectoryLockedError)
     expect(await failureOf(backupFromData(folder, [root], { signal }))).to.be.instanceOf(WrongDirectoryError)
@@ -107,11 +107,11 @@ describe('a backup from the files of stopped nodes', () => {
     const old = await LocalCluster.start(1)
     clusters.push(old)
     const client = await old.operator()
-    const orders = await client.createStream('orders')
+    const orders = await client.createStream('orders', { content: 'bytes' })
     await orders.append('signed')
     await backup(client, folder)
     await orders.append('unsigned')
-    await (await client.createStream('new')).append('unsigned')
+    await (await client.createStream('new', { content: 'bytes' })).append('unsigned')
     await stopAll(old)
     await backupFromData(folder, [old.data(0)], { signal })
     const read = async (name: string, acceptUnsigned: boolean, until?: number): Promise<string[]> => {
@@ -134,7 +134,7 @@ describe('a backup from the files of stopped nodes', () => {
   it('keeps the segments around one that the nodes have lost, and names its heights', async () => {
     const old = await LocalCluster.start(1)
     clusters.push(old)
-    const stream = await (await old.operator()).createStream('orders')
+    const stream = await (await old.operator()).createStream('orders', { content: 'bytes' })
     for (const [text, erasable] of [['first', false], ['a lost record', true]] as const) {
       await stream.append(text)
       await stream.alter({ erasable })
@@ -159,7 +159,7 @@ describe('a backup from the files of stopped nodes', () => {
   it('says that blocks which the running cluster lacks may never have been acknowledged', async () => {
     const old = await LocalCluster.start(1)
     clusters.push(old)
-    await (await (await old.operator()).createStream('orders')).append('kept')
+    await (await (await old.operator()).createStream('orders', { content: 'bytes' })).append('kept')
     await stopAll(old)
     await cp(old.data(0), join(root, 'older'), { recursive: true })
     await old.startNode(0)
@@ -178,8 +178,8 @@ describe('a backup from the files of stopped nodes', () => {
     const old = await LocalCluster.start(3)
     clusters.push(old)
     const client = await old.operator()
-    await (await client.createStream('everywhere')).append('a record', { ack: 'all' })
-    const single = await client.createStream('single', { replication: 1 })
+    await (await client.createStream('everywhere', { content: 'bytes' })).append('a record', { ack: 'all' })
+    const single = await client.createStream('single', { content: 'bytes', replication: 1 })
     await single.append('a record')
     const holder = old.indexOf((await single.info()).segments[0]!.shards[0]!.peerId)
     // a description that is being written would be in the run, and the nodes might drop it when they start again

@@ -47,7 +47,7 @@ describe('a bucket', () => {
     home = await mkdtemp(join(tmpdir(), 'catenary-bucket-'))
     cluster = await LocalCluster.start(1, { closed: true })
     client = await cluster.operator()
-    orders = await client.createStream('orders', { segmentBytes: 64 * 1024, erasable: true })
+    orders = await client.createStream('orders', { content: 'bytes', segmentBytes: 64 * 1024, erasable: true })
     await append(200)
   })
   after(async () => {

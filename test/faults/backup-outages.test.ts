@@ -48,7 +48,7 @@ describe('a backup of a cluster in trouble', () => {
 
   it('fails, and stays valid, if a stream has lost blocks, whatever was appended since', async () => {
     cluster = await LocalCluster.start(1)
-    const orders = await (await cluster.operator()).createStream('orders')
+    const orders = await (await cluster.operator()).createStream('orders', { content: 'bytes' })
     await orders.append('kept')
     const rollBack = await snapshot()
     await orders.append('lost')
@@ -69,12 +69,12 @@ describe('a backup of a cluster in trouble', () => {
     cluster = await LocalCluster.start(1)
     const client = await cluster.operator()
     const [altered, locked, trimmed] = await Promise.all(['altered', 'locked', 'trimmed'].map(async name => {
-      const stream = await client.createStream(name)
+      const stream = await client.createStream(name, { content: 'bytes' })
       await stream.append('a record')
       await stream.alter({ erasable: false })
       return stream
     }))
-    const erased = await client.createStream('erased')
+    const erased = await client.createStream('erased', { content: 'bytes' })
     const { token } = await erased.append('a secret')
     await backup(client, folder)
     await erased.erase([token], { delayMs: 0 })
@@ -92,7 +92,7 @@ describe('a backup of a cluster in trouble', () => {
 
   it('has the blocks around segments that no node has, and keeps its own files of those', async () => {
     cluster = await LocalCluster.start(1)
-    const written = await (await cluster.operator()).createStream('orders')
+    const written = await (await cluster.operator()).createStream('orders', { content: 'bytes' })
     await written.append('lost, but backed up')
     await written.alter({ erasable: false })
     await written.append('lost, and backed up in part')
@@ -121,7 +121,7 @@ describe('a backup of a cluster in trouble', () => {
 
   it('has a stream whose last blocks are in a lost segment, and the cluster is restored from it', async () => {
     cluster = await LocalCluster.start(1)
-    const written = await (await cluster.operator()).createStream('orders')
+    const written = await (await cluster.operator()).createStream('orders', { content: 'bytes' })
     for (const [text, erasable] of [['kept', false], ['a lost record', true]] as const) {
       await written.append(text)
       await written.alter({ erasable })
@@ -151,7 +151,7 @@ describe('a backup of a cluster in trouble', () => {
   it('fails if the catalog has lost a stream', async () => {
     cluster = await LocalCluster.start(1)
     const rollBack = await snapshot()
-    await (await cluster.operator()).createStream('orders')
+    await (await cluster.operator()).createStream('orders', { content: 'bytes' })
     await backup(await cluster.operator(), folder)
     await rollBack()
 
@@ -162,8 +162,8 @@ describe('a backup of a cluster in trouble', () => {
   it('has all streams but an unavailable one, which it names, keeps in earlier runs, and erases there', async () => {
     cluster = await LocalCluster.start(3)
     const client = await cluster.operator()
-    const orders = await client.createStream('orders')
-    const scratch = await client.createStream('scratch', { replication: 1 })
+    const orders = await client.createStream('orders', { content: 'bytes' })
+    const scratch = await client.createStream('scratch', { content: 'bytes', replication: 1 })
     const { token } = await scratch.append('a secret')
     await scratch.append('a note')
     await backup(client, folder)
@@ -173,7 +173,7 @@ describe('a backup of a cluster in trouble', () => {
     const holder = cluster.file.nodes.findIndex(({ peerId }) => info.includes(peerId))
     await cluster.stopNode(holder)
     await orders.append('an order')
-    await client.createStream('later', { replication: 2 }) // once it exists, the catalog has a master again
+    await client.createStream('later', { content: 'bytes', replication: 2 }) // once it exists, the catalog has a master again
 
     const impatient = await cluster.connect(undefined, {
       keyFile: join(cluster.dir, OPERATOR_KEY_FILE),

@@ -95,7 +95,7 @@ describe('a node whose cells are processes', () => {
       .equal([0, 1])
 
     for (const name of STREAMS) {
-      const stream = await client.createStream(name)
+      const stream = await client.createStream(name, { content: 'bytes' })
       await stream.append(RECORD, { ack: 'all' })
       await stream.alter({ erasable: false }) // This seals the segment.
     }

@@ -32,7 +32,7 @@ process.send!({ waiting: true })
 await once(process, 'message')
 // the nodes no longer answer
 const append = outcome(stream.append(Buffer.from('block 1')))
-const create = outcome(client.createStream('invoices'))
+const create = outcome(client.createStream('invoices', { content: 'bytes' }))
 const status = outcome(client.status())
 await new Promise(resolve => setImmediate(resolve))
 

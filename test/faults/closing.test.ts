@@ -32,7 +32,7 @@ describe('a client of real nodes', () => {
   before(async () => {
     cluster = await ProcessCluster.start(3)
     peers = cluster.nodes.flatMap(({ addresses }) => addresses)
-    await (await cluster.connect()).createStream('orders')
+    await (await cluster.connect()).createStream('orders', { content: 'bytes' })
   })
 
   after(async () => {

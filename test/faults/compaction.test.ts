@@ -434,7 +434,7 @@ describe('a compacted stream', () => {
     await stream.compact()
     const companion = await client.openStream(`${stream.name}/compacted`)
     for (const change of [
-      async () => await client.createStream('other/compacted'),
+      async () => await client.createStream('other/compacted', { content: 'bytes' }),
       async () => await companion.append('x')
     ]) {
       expect(await rejection(change())).to.be.instanceOf(NotAllowedError)

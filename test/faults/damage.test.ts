@@ -21,7 +21,7 @@ describe('a node whose disk is damaged', () => {
   before(async () => {
     cluster = await ProcessCluster.start(3)
     client = await cluster.operator()
-    stream = await client.createStream('ledger', { segmentBytes: 64 * 1024 })
+    stream = await client.createStream('ledger', { content: 'bytes', segmentBytes: 64 * 1024 })
     await using writer = stream.writer()
     await writeLines(writer, 0, LINES)
     await writer.flush()
@@ -115,7 +115,7 @@ describe('a node whose disk is damaged', () => {
   /** Streams with one copy go to one node after the other. */
   const streamOnlyAt = async (peerId: string): Promise<Stream> => {
     for (let index = 0;; index++) {
-      const alone = await client.createStream(`alone-${index}`, { replication: 1 })
+      const alone = await client.createStream(`alone-${index}`, { content: 'bytes', replication: 1 })
       if ((await alone.info()).segments[0]!.shards[0]!.peerId === peerId) {
         return alone
       }
@@ -157,7 +157,7 @@ describe('a node whose disk is damaged', () => {
   })
 
   it('returns with only its key while the stream is written, and gets back all its data', async () => {
-    const writer = new LineWriter(await client.createStream('busy', { segmentBytes: 64 * 1024 }))
+    const writer = new LineWriter(await client.createStream('busy', { content: 'bytes', segmentBytes: 64 * 1024 }))
     await eventually('there are lines', () => writer.acked > 200)
     await node.kill('SIGKILL')
     for (const name of await readdir(node.data)) {

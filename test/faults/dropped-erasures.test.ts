@@ -34,8 +34,8 @@ describe('a purged stream whose erasures the catalog has dropped', () => {
 
   it('is copied without the records whose erasure was requested after the backup', async () => {
     const client = await cluster.operator()
-    const people = await client.createStream('people')
-    const others = await client.createStream('others')
+    const people = await client.createStream('people', { content: 'bytes' })
+    const others = await client.createStream('others', { content: 'bytes' })
     for (const text of ['erased', 'pending', 'kept']) {
       await people.append(text)
     }

@@ -33,7 +33,7 @@ describe('erased data', () => {
   before(async () => {
     cluster = await ProcessCluster.start(3)
     client = await cluster.connect()
-    stream = await client.createStream('people', { segmentBytes: 64 * 1024 })
+    stream = await client.createStream('people', { content: 'bytes', segmentBytes: 64 * 1024 })
     await using writer = stream.writer()
     await writeLines(writer, 0, 600)
     await writer.flush()

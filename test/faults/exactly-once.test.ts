@@ -35,7 +35,7 @@ describe('the effects of a group in PostgreSQL', function () {
     const database = postgres
     await database.query(TABLES)
     const client = await cluster.connect()
-    const orders = await client.createStream('orders', { replication: 1 })
+    const orders = await client.createStream('orders', { content: 'bytes', replication: 1 })
     await Promise.all(Array.from({ length: BLOCKS }, async (_, n) => await orders.append(`${n + 1}`)))
 
     let again = 0

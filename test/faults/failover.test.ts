@@ -25,7 +25,7 @@ describe('a cluster of processes', () => {
 
   it('rejects acknowledgements of a master that was stalled while another one took over', async function () {
     needs(this, 'Unix signals')
-    const stream = await client.createStream('stalled', { segmentBytes: SEGMENT_BYTES })
+    const stream = await client.createStream('stalled', { content: 'bytes', segmentBytes: SEGMENT_BYTES })
     const writer = new LineWriter(stream)
     await eventually('lines are written', () => writer.acked > 200)
     const master = await cluster.masterOf(client, stream)
@@ -52,8 +52,8 @@ describe('a cluster of processes', () => {
 
   it('keeps everything acknowledged when all nodes were killed at the same time, with any durability, and continues', async () => {
     const streams = [
-      await client.createStream('dark', { segmentBytes: SEGMENT_BYTES }),
-      await client.createStream('lazy', { durability: 'interval', segmentBytes: SEGMENT_BYTES })
+      await client.createStream('dark', { content: 'bytes', segmentBytes: SEGMENT_BYTES }),
+      await client.createStream('lazy', { content: 'bytes', durability: 'interval', segmentBytes: SEGMENT_BYTES })
     ]
     expect(streams.map(({ settings }) => settings.durability)).to.deep.equal(['sync', 'interval'])
     const writers = streams.map(stream => new LineWriter(stream))
@@ -80,7 +80,7 @@ describe('a cluster of processes', () => {
   })
 
   it('copies segments, file by file, to a node that was away while they were sealed', async () => {
-    const stream = await client.createStream('long', { segmentBytes: 64 * 1024 })
+    const stream = await client.createStream('long', { content: 'bytes', segmentBytes: 64 * 1024 })
     await using writer = stream.writer()
     await writeLines(writer, 0, 200)
     await writer.flush()

@@ -94,7 +94,7 @@ describe('nodes that start with empty data directories', () => {
     await Promise.all([first, start(1), start(2)])
 
     client = await connect({ peers: [...nodes.values()].flatMap(({ addresses }) => addresses), privateKey: operator })
-    const stream = await client.createStream('orders', { replication: 3 })
+    const stream = await client.createStream('orders', { content: 'bytes', replication: 3 })
     await stream.append('first')
     expect((await client.cluster.nodes()).map(({ peerId }) => peerId)).to.have.members(
       [...nodes.values()].map(({ peerId }) => peerId)

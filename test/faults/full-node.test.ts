@@ -84,7 +84,7 @@ async function touchedByActions (count: number): Promise<Map<string, Touched>> {
   try {
     const client = await cluster.operator()
     const stream = await client.createStream('full', {
-      segmentBytes: SEGMENT_BYTES,
+      content: 'bytes', segmentBytes: SEGMENT_BYTES,
       compression: 'zstd',
       erasable: true
     })

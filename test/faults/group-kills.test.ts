@@ -49,7 +49,7 @@ describe('a consumer group whose members and coordinator are killed', () => {
   }
 
   it('delivers every block until it is acknowledged, and loses none', async () => {
-    const stream = await client.createStream('orders')
+    const stream = await client.createStream('orders', { content: 'bytes' })
     const group = stream.group('billing', { from: 'start' })
     const { stream: id } = await group.create()
     await write(stream, 0, BLOCKS / 3)

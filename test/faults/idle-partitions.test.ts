@@ -62,7 +62,7 @@ describe('idle partitions', () => {
   for (const partitions of [10, 50]) {
     it(`are not visited by an idle minute, an append or a scrape, if there are ${partitions}`, async () => {
       const client = await cluster.connect()
-      const active = await client.createStream('active', { compression: 'zstd' })
+      const active = await client.createStream('active', { content: 'bytes', compression: 'zstd' })
       await createIdle(partitions)
       await cluster.sleep(SETTLE_MS)
       scrape()

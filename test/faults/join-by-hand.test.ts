@@ -73,7 +73,7 @@ describe('nodes that are started manually', () => {
       peers: first.addresses,
       privateKey: await loadKey(join(folder('a'), OPERATOR_KEY_FILE))
     })
-    await operator.createStream('orders', { segmentBytes: 64 * 1024 })
+    await operator.createStream('orders', { content: 'bytes', segmentBytes: 64 * 1024 })
     const second = await start('--data', folder('b'), '--join', await say('cluster', 'ticket'), '--zone', 'right')
     const listed = await say('node', 'list')
     expect(listed).to.include(first.peerId).and.include(second.peerId).and.include('left').and.include('right')

@@ -20,7 +20,7 @@ describe('a cluster of processes whose master dies', () => {
   })
 
   it('continues to write when a master is killed, and has the whole stream on all nodes after its return', async () => {
-    const stream = await client.createStream('killed', { segmentBytes: SEGMENT_BYTES })
+    const stream = await client.createStream('killed', { content: 'bytes', segmentBytes: SEGMENT_BYTES })
     const writer = new LineWriter(stream)
     await eventually('lines are written', () => writer.acked > 500)
 

@@ -42,7 +42,7 @@ describe('a backup with a node that lags', () => {
   })
 
   it('has the trim and the settings that this node does not know yet', async () => {
-    const orders = await client.createStream('orders', { erasable: false })
+    const orders = await client.createStream('orders', { content: 'bytes', erasable: false })
     await orders.append('trimmed')
     await orders.alter({ segmentBytes: 32 * 1024 * 1024 })
     const { height } = await orders.append('kept')

@@ -50,7 +50,7 @@ describe('a client that knows one address without a peer id', () => {
   it('learns the new address of a node without making any call', async () => {
     const [first, , third] = await Promise.all([0, 1, 2].map(async index => await start(index, index)))
     const own = first!.client()
-    await own.createStream('orders')
+    await own.createStream('orders', { content: 'bytes' })
     await own.close()
     client = await connect({ peers: `127.0.0.1:${ports[0]}`, deadlineMs: 5_000 })
     await third!.stop()

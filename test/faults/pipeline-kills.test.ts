@@ -62,8 +62,8 @@ describe('a pipeline that is killed, and whose nodes are killed', () => {
   }
 
   it('has written the result of its map for each block, once and in order', async () => {
-    const source = await client.createStream('source')
-    const target = await client.createStream('target')
+    const source = await client.createStream('source', { content: 'bytes' })
+    const target = await client.createStream('target', { content: 'bytes' })
     for (const key of ['one.key', 'two.key']) {
       const made = spawn(process.execPath, [MAIN, 'key', 'new', join(folder, key)], { stdio: 'ignore' })
       expect(await once(made, 'exit')).to.deep.equal([0, null])

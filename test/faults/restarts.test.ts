@@ -22,7 +22,7 @@ describe('nodes that restart after a kill', () => {
 
   async function append (name: string, count: number): Promise<void> {
     // of others, a node that restarts serves no data until it has read the catalog, because some may have been erased
-    const created = await client.createStream(name, { erasable: false })
+    const created = await client.createStream(name, { content: 'bytes', erasable: false })
     tokens = (await Promise.all(
       Array.from({ length: count }, async (_, index) => await created.append(Buffer.from(String(index))))
     )).map(({ token }) => token)

@@ -121,7 +121,7 @@ describe('a cluster that is restored from a backup', () => {
     const drill = await restored(1)
     const client = await drill.operator()
     expect(drill.file.trustKeys).to.deep.equal([client.peerId])
-    await (await client.createStream('scratch')).append('a record')
+    await (await client.createStream('scratch', { content: 'bytes' })).append('a record')
     expect(await client.cluster.recoveryKeys()).to.deep.equal([client.peerId])
 
     const unaware = await drill.connect(undefined, { keyFile, trustKeys: [], deadlineMs: 1_000 })
@@ -148,7 +148,7 @@ describe('a cluster that is restored from a backup', () => {
     const client = await cluster.operator()
     expect(cluster.file.cluster).to.equal(old.file.cluster)
     await eventually('the catalog has three shards', async () => await shardsOfCatalog(client) === 3)
-    await (await client.createStream('orders')).append('a record')
+    await (await client.createStream('orders', { content: 'bytes' })).append('a record')
     const subjects = [peerIdOf(await loadKey(keyFile)), client.peerId, '*']
     expect((await client.access.list()).map(({ subject }) => subject)).to.include.members(subjects)
     expect((await accessAt(client, 'end', {}, SIGNAL)).map(({ subject }) => subject)).to.include.members(subjects)
@@ -160,7 +160,7 @@ describe('a cluster that is restored from a backup', () => {
     running.push(joined)
     await cluster.stopNode(0)
     const viaJoined = await cluster.connect([], { peers: joined.addresses, keyFile: safeKeyFile })
-    await (await viaJoined.createStream('later', { replication: 1 })).append('a record')
+    await (await viaJoined.createStream('later', { content: 'bytes', replication: 1 })).append('a record')
     expect((await viaJoined.cluster.nodes()).map(({ peerId }) => peerId))
       .to.have.members([...cluster.file.nodes.map(({ peerId }) => peerId), joined.peerId])
   })
@@ -168,7 +168,7 @@ describe('a cluster that is restored from a backup', () => {
   it('names the former nodes in erasure reports until they are forgotten', async () => {
     await stopOld()
     const client = await (await restored(1, keyFile)).operator()
-    const people = await client.createStream('people')
+    const people = await client.createStream('people', { content: 'bytes' })
     await people.erase([(await people.append('a record')).token], { delayMs: 0 })
     const former = old.file.nodes[0]!.peerId
 

@@ -105,7 +105,7 @@ describe('a stream that is restored alone', () => {
     // The grant still ends with the stream.
     orders = await owner.openStream('orders')
     await purge()
-    await client.createStream('orders')
+    await client.createStream('orders', { content: 'bytes' })
     await failureOf(read(granted!))
   })
 

@@ -81,7 +81,7 @@ describe('a cluster with an archive', () => {
     await copyFile(join(cluster.dir, OPERATOR_KEY_FILE), keyFile)
     client = await cluster.operator()
     for (const name of NAMES) {
-      await client.createStream(name, { segmentBytes: SEGMENT_BYTES, erasable: true })
+      await client.createStream(name, { content: 'bytes', segmentBytes: SEGMENT_BYTES, erasable: true })
       await write(name, 9)
     }
     const trimmed = await open('trimmed')
@@ -272,9 +272,9 @@ describe('a cluster with transactions, which changes after its backup', () => {
     await client.cluster.archive.enable()
     const bank = await Bank.create(client)
     const grown = await client.createStream('grown', { content: 'records', partitions: 2 })
-    const [input, mixed] = [await client.createStream('input'), await client.createStream('mixed', { erasable: true })]
+    const [input, mixed] = [await client.createStream('input', { content: 'bytes' }), await client.createStream('mixed', { content: 'bytes', erasable: true })]
     const { token } = await mixed.append('erased later')
-    const brisk = await client.createStream('brisk')
+    const brisk = await client.createStream('brisk', { content: 'bytes' })
     await client.cluster.archive.configureStream(brisk.id, { archive: false })
     await brisk.append('trimmed')
     const former = await client.createStream('former', { keyIndex: true })
@@ -305,7 +305,7 @@ describe('a cluster with transactions, which changes after its backup', () => {
     await former.alter({ keyIndex: false, partitions: 2 })
     await grown.alter({ partitions: 4 })
     await Promise.all(keys.map(async key => await grown.append({ key, value: key })))
-    await (await client.createStream('later')).append('unknown')
+    await (await client.createStream('later', { content: 'bytes' })).append('unknown')
     await client.cluster.archive.flush()
     await eventually('it is erased', async () => (await filesWith(archive, 'erased later')).length === 0)
     const { id: last } = await client.openPartition('grown/3')

@@ -55,7 +55,7 @@ describe('a restore of a whole cluster', () => {
 
   it('keeps every block of long, trimmed, locked and empty streams, with a proof that needs no recovery', async () => {
     const streams = await Promise.all(
-      ['empty', 'locked', 'long', 'trimmed'].map(async name => await client.createStream(name, SETTINGS))
+      ['empty', 'locked', 'long', 'trimmed'].map(async name => await client.createStream(name, { content: 'bytes', ...SETTINGS }))
     )
     const [, locked, , trimmed] = streams as [Stream, Stream, Stream, Stream]
     await Promise.all(streams.slice(1).map(async stream => await write(stream, 35)))
@@ -83,7 +83,7 @@ describe('a restore of a whole cluster', () => {
   })
 
   it("says which streams aren't restored yet, prints one line for each, and keeps their sizes", async () => {
-    const flights = await client.createStream('flights', { ...SETTINGS, partitions: 3 })
+    const flights = await client.createStream('flights', { content: 'bytes', ...SETTINGS, partitions: 3 })
     await flights.group('billing').create()
     await write(flights, 6)
     const prices = await client.createStream('prices', { compact: true })
@@ -91,7 +91,7 @@ describe('a restore of a whole cluster', () => {
       await prices.table().put('apple', price)
       await prices.compact()
     }
-    const trimmed = await client.createStream('trimmed', SETTINGS)
+    const trimmed = await client.createStream('trimmed', { content: 'bytes', ...SETTINGS })
     await write(trimmed, 25)
     await trimmed.trim({ before: (await trimmed.info()).segments[1]!.baseHeight })
     await trimmed.lock()
@@ -149,7 +149,7 @@ describe('a restore of a whole cluster', () => {
         stop.abort()
       }, { signal: stop.signal })
     }
-    await (await client.createStream('orders', SETTINGS)).append('first')
+    await (await client.createStream('orders', { content: 'bytes', ...SETTINGS })).append('first')
     await commit('before')
     await backup(client, folder)
     const staging = (await client.listStreams()).filter(({ name }) => name.includes('/transactions-'))
@@ -168,7 +168,7 @@ describe('a restore of a whole cluster', () => {
   it('makes one recovery of each stream if it is interrupted, runs twice concurrently, and is repeated', async () => {
     const names = ['first', 'second', 'third']
     const kept = await Promise.all(names.map(async name => {
-      const stream = await client.createStream(name, SETTINGS)
+      const stream = await client.createStream(name, { content: 'bytes', ...SETTINGS })
       await write(stream, 25)
       return await blocksOf(stream)
     }))
@@ -195,7 +195,7 @@ describe('a restore of a whole cluster', () => {
   })
 
   it('is rehearsed with a new key, which leaves the backup as it is', async () => {
-    const orders = await client.createStream('orders', SETTINGS)
+    const orders = await client.createStream('orders', { content: 'bytes', ...SETTINGS })
     await write(orders, 12)
     const kept = await blocksOf(orders)
     await backup(client, folder)
@@ -216,7 +216,7 @@ describe('a restore of a whole cluster', () => {
   })
 
   it('brings back a stream that was removed before the last run, once its removal is undone', async () => {
-    const removed = await client.createStream('removed', SETTINGS)
+    const removed = await client.createStream('removed', { content: 'bytes', ...SETTINGS })
     await write(removed, 1)
     const kept = await blocksOf(removed)
     await backup(client, folder)
@@ -234,13 +234,13 @@ describe('a restore of a whole cluster', () => {
   })
 
   it('takes older cuts but the newest erasures, and uses no height again after a second disaster', async () => {
-    const orders = await client.createStream('orders', SETTINGS)
+    const orders = await client.createStream('orders', { content: 'bytes', ...SETTINGS })
     await write(orders, 3)
     const [first, ...kept] = await blocksOf(orders)
     await backup(client, folder)
     await write(orders, 25)
     await orders.erase([first!.token], { delayMs: 0 })
-    await write(await client.createStream('younger', SETTINGS), 1)
+    await write(await client.createStream('younger', { content: 'bytes', ...SETTINGS }), 1)
     await backup(client, folder)
 
     const heights = []

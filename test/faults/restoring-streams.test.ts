@@ -339,7 +339,7 @@ describe('a restore in a living cluster', () => {
     await create('healthy', 1)
     await backup(client, folder)
     await purge(taken, gone)
-    await client.createStream('taken')
+    await client.createStream('taken', { content: 'bytes' })
     await removed.remove()
 
     const names = ['healthy', 'taken', 'removed'].flatMap(name => ['--stream', name])

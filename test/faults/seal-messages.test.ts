@@ -12,7 +12,7 @@ async function messagesPerSeal (nodes: number): Promise<number> {
   const cluster = await VirtualCluster.start(nodes)
   try {
     const client = await cluster.operator()
-    const stream = await client.createStream('orders', { replication: 3, segmentBytes: 64 * 1024 })
+    const stream = await client.createStream('orders', { content: 'bytes', replication: 3, segmentBytes: 64 * 1024 })
     const fill = async (bytes: number): Promise<void> => {
       for (let seal = 0; seal < SEALS; seal++) {
         for (let record = 0; record < 7; record++) {

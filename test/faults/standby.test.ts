@@ -103,7 +103,7 @@ describe('a standby', () => {
 
   /** Creates a stream with a single copy, and returns it with the index of its node. */
   async function createLonely (): Promise<{ lonely: Stream, node: number }> {
-    const lonely = await client.createStream('lonely', { replication: 1 })
+    const lonely = await client.createStream('lonely', { content: 'bytes', replication: 1 })
     await lonely.append('alone')
     return { lonely, node: cluster.indexOf((await cluster.masterOf(client, lonely)).peerId) }
   }
@@ -124,8 +124,8 @@ describe('a standby', () => {
     beforeEach(async () => await start(1))
 
     it('writes one file for a changed stream, and asks nothing about idle and locked ones', async () => {
-      const idle = await client.createStream('idle')
-      const locked = await client.createStream('locked')
+      const idle = await client.createStream('idle', { content: 'bytes' })
+      const locked = await client.createStream('locked', { content: 'bytes' })
       await idle.append('one')
       await locked.lock()
       const own = await cluster.operator()
@@ -181,7 +181,7 @@ describe('a standby', () => {
     })
 
     it('copies lost files again for a full run, keeps only full runs, and drops what none of them has', async () => {
-      const idle = await client.createStream('idle')
+      const idle = await client.createStream('idle', { content: 'bytes' })
       await idle.append('one')
       await follow({ fullEveryMs: 30_000, keep: 2 })
       store.objects.delete(partsOf(idle)[0]!)
@@ -205,7 +205,7 @@ describe('a standby', () => {
 
     for (const isDamaged of [false, true]) {
       it(`verifies ${isDamaged ? 'a damaged' : 'an intact'} backup while a full run deletes trimmed files`, async () => {
-        const idle = await client.createStream('idle')
+        const idle = await client.createStream('idle', { content: 'bytes' })
         await idle.append('one')
         await follow({ fullEveryMs: 30_000 })
         await orders.trim({ before: 'end' })
@@ -250,7 +250,7 @@ describe('a standby', () => {
 
     it('follows erasures, permissions, settings and removals of streams that get no records', async () => {
       const { token } = await orders.append({ value: 'a secret' })
-      const other = await client.createStream('other')
+      const other = await client.createStream('other', { content: 'bytes' })
       await follow()
       expect(keysWith('a secret')).to.have.length(1)
       await orders.erase([token], { delayMs: 0 })
@@ -418,7 +418,7 @@ describe('a standby', () => {
       await standby.finish()
       const west = await cluster.successor(store)
       try {
-        await client.createStream('late')
+        await client.createStream('late', { content: 'bytes' })
         await follow()
         const { run } = await standby.finish()
         const operator = await west.operator()
@@ -445,7 +445,7 @@ describe('a standby', () => {
     })
 
     it('says how to finish a promotion after an outage, and where it has cut each partition', async () => {
-      const wide = await client.createStream('wide', { partitions: 2 })
+      const wide = await client.createStream('wide', { content: 'bytes', partitions: 2 })
       await wide.append('one', { partition: 1 })
       await follow()
       await replaceCluster()
@@ -462,8 +462,8 @@ describe('a standby', () => {
     })
 
     it('is promoted in stages, of which the first lets a group commit transactions', async () => {
-      await client.createStream('a-idle', { partitions: 60, segmentBytes: 64 * 1024 })
-      const wide = await client.createStream('wide', { partitions: 3 })
+      await client.createStream('a-idle', { content: 'bytes', partitions: 60, segmentBytes: 64 * 1024 })
+      const wide = await client.createStream('wide', { content: 'bytes', partitions: 3 })
       const old = await Bank.create(client)
       await follow()
       await cluster.sleep(11_000)
@@ -534,8 +534,8 @@ describe('a standby', () => {
     })
 
     it('has whole transactions in every run, also if their streams looked idle when the run began', async () => {
-      const left = await client.createStream('left')
-      const right = await client.createStream('right')
+      const left = await client.createStream('left', { content: 'bytes' })
+      const right = await client.createStream('right', { content: 'bytes' })
       const commit = async (): Promise<unknown> =>
         await client.transaction(tx => {
           tx.append(left, 'one')

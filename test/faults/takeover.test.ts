@@ -71,7 +71,7 @@ describe('a node that joins under the name of a member', () => {
     ticket = await client.cluster.ticket({ uses: 9 })
     await add('bob', { name: 'bob', zone: 'left', listen: at(1) })
     await add('eve', { listen: at(2) })
-    const orders = await client.createStream('orders', { segmentBytes: 65536, frameBytesMax: 8192 })
+    const orders = await client.createStream('orders', { content: 'bytes', segmentBytes: 65536, frameBytesMax: 8192 })
     for (let block = 0; block < BLOCKS; block++) {
       await orders.append(new Uint8Array(7000))
     }
@@ -122,7 +122,7 @@ describe('a node that joins under the name of a member', () => {
   })
 
   it('stays unready if only that member had some data, which it keeps, with its name, when it returns', async () => {
-    const single = await client.createStream('single', { replication: 1 })
+    const single = await client.createStream('single', { content: 'bytes', replication: 1 })
     await single.append('the only copy')
     const holder = (await single.info()).master!.peerId
     const [folder] = [...nodes].find(([, { peerId }]) => peerId === holder)!

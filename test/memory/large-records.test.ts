@@ -45,7 +45,7 @@ describe('three nodes with a GiB of large records', () => {
     }
     const preload = new URL('full-collections.js', import.meta.url)
     cluster = await ProcessCluster.start(3, { preload, settings: ['--trim-delay', '0s'] })
-    stream = await (await cluster.operator()).createStream('large')
+    stream = await (await cluster.operator()).createStream('large', { content: 'bytes' })
     await write(RECORDS_PER_GIB / 16)
   })
   after(async () => {

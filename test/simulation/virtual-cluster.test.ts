@@ -14,8 +14,8 @@ describe('a virtual cluster', () => {
     try {
       const client = await cluster.operator()
       await client.cluster.archive.enable()
-      const stream = await client.createStream('lines', { segmentBytes: 64 * 1024 })
-      const large = await client.createStream('large', { segmentBytes: 1024 * 1024 })
+      const stream = await client.createStream('lines', { content: 'bytes', segmentBytes: 64 * 1024 })
+      const large = await client.createStream('large', { content: 'bytes', segmentBytes: 1024 * 1024 })
       const writer = new LineWriter(stream, 300)
       await large.append(new Uint8Array(100_000))
       await eventually('some lines are written', () => writer.acked > 300)
@@ -44,7 +44,7 @@ describe('a virtual cluster', () => {
     const starts = []
     for (const seed of [7, 8]) {
       const cluster = await VirtualCluster.start(1, { seed })
-      await (await cluster.connect()).createStream('first')
+      await (await cluster.connect()).createStream('first', { content: 'bytes' })
       starts.push({ peerId: cluster.node(0).peerId, atMs: systemClock.nowMs() })
       await cluster.stop()
     }
@@ -65,7 +65,7 @@ describe('a virtual cluster', () => {
     })
 
     it('fails the test after two virtual minutes, and names the open call and the seed', async () => {
-      const stream = await (await cluster.connect()).createStream('silent')
+      const stream = await (await cluster.connect()).createStream('silent', { content: 'bytes' })
       const stop = new AbortController()
       const hang = Promise.withResolvers<Error>()
       const { onFailure } = cluster.time

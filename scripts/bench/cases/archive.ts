@@ -62,7 +62,7 @@ export const archive: BenchCase = {
 
 /** Creates a stream with full segments. Returns it, and the first heights of all its sealed segments. */
 async function largeStream ({ quick }: BenchContext, { client }: ArchivingTestnet): Promise<[Stream, number[]]> {
-  const stream = await client.createStream('large', { segmentBytes: SEGMENT_BYTES })
+  const stream = await client.createStream('large', { content: 'bytes', segmentBytes: SEGMENT_BYTES })
   await fillWith(stream, BLOCK, (quick ? 5.5 : 16.5) * SEGMENT_BYTES)
 
   return [stream, (await stream.info()).segments.slice(0, -1).map(({ baseHeight }) => baseHeight)]
@@ -127,7 +127,7 @@ async function measureTransfers (context: BenchContext, cluster: ArchivingTestne
 async function measureLatencies (context: BenchContext, cluster: ArchivingTestnet, bucket: Bucket): Promise<void> {
   const { client, testnet, data } = cluster
   const [stream, sealed] = await largeStream(context, cluster)
-  const busy = await client.createStream('busy')
+  const busy = await client.createStream('busy', { content: 'bytes' })
   /** Reads a quarter of the archived segments with the command. */
   const read = async (index: number): Promise<void> => {
     const [from, until] = [index, index + 1].map(part => String(Math.floor(part * sealed.at(-1)! / READERS)))
@@ -165,7 +165,7 @@ async function measureLatencies (context: BenchContext, cluster: ArchivingTestne
 
 async function measureReplacement ({ report }: BenchContext, cluster: ArchivingTestnet): Promise<void> {
   const { client, testnet } = cluster
-  const stream = await client.createStream('replaced', { segmentBytes: MIB })
+  const stream = await client.createStream('replaced', { content: 'bytes', segmentBytes: MIB })
   await fillWith(stream, BLOCK, 100.5 * MIB)
   const node = testnet.nodes.at(-1)!
   const filesOf = async (): Promise<string[]> => await cluster.filesOf(stream, node)

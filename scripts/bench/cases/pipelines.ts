@@ -66,7 +66,7 @@ export const pipelines: BenchCase = {
 async function restarts (member: Member, from: string, times: number): Promise<number[]> {
   const client = await connect(member.running.target)
   const source = await client.openStream(from)
-  const target = await client.createStream(member.newTopic(), { replication: COPIES })
+  const target = await client.createStream(member.newTopic(), { content: 'bytes', replication: COPIES })
   const wanted = Buffer.from('wanted')
   const map = ({ data }: StreamBlock): Uint8Array | undefined => wanted.equals(data) ? data : undefined
   const { end } = await source.tail()

@@ -35,7 +35,7 @@ async function catenaryTopics ({ checkout, peers, kafkaPorts }: BuildTarget): Pr
       return await openKafkaTopic(kafkaPorts, name, row, arrived)
     }
     const names = Array.from({ length: row.streams ?? 1 }, (_, index) => `${name}-${index}`)
-    const streams = await Promise.all(names.map(async name => await client.createStream(name)))
+    const streams = await Promise.all(names.map(async name => await client.createStream(name, { content: 'bytes' })))
 
     return topicOfStreams(streams, row, arrived)
   }

@@ -34,7 +34,7 @@ export const GROWTHS: Readonly<Record<'segments' | 'partitions', Growth>> = {
         for (let index = 0; index < FILLED_STREAMS; index++) {
           const name = `filled-${index}`
           const stream = await openIfThere(client, name) ??
-            await client.createStream(name, { segmentBytes: SEGMENT_BYTES })
+            await client.createStream(name, { content: 'bytes', segmentBytes: SEGMENT_BYTES })
           ids.push(stream.id)
         }
         await delay(FOLLOWERS_MS)
@@ -43,7 +43,7 @@ export const GROWTHS: Readonly<Record<'segments' | 'partitions', Growth>> = {
       await fillStoppedNodes(data, streams, Math.ceil(size / FILLED_STREAMS))
     },
     addSample: async (client, name) => {
-      const stream = await client.createStream(name, { segmentBytes: SEGMENT_BYTES })
+      const stream = await client.createStream(name, { content: 'bytes', segmentBytes: SEGMENT_BYTES })
       for (let index = 0; index < SAMPLE_SEGMENTS; index++) {
         // Eight of these blocks fill a segment.
         await Promise.all(Array.from({ length: 8 }, async () => await stream.append(randomBytes(7_000))))

@@ -126,8 +126,8 @@ export async function provokeLosses (): Promise<void> {
     await prometheus.fires('CatenaryRoomLow')
 
     await using client = await nodes.connect()
-    await client.createStream('whole', { replication: 3, segmentBytes: SEGMENT_BYTES })
-    const single = await client.createStream('single', { replication: 1, segmentBytes: SEGMENT_BYTES })
+    await client.createStream('whole', { content: 'bytes', replication: 3, segmentBytes: SEGMENT_BYTES })
+    const single = await client.createStream('single', { content: 'bytes', replication: 1, segmentBytes: SEGMENT_BYTES })
     await fillSegment(single)
     const holder = await flipBit(nodes, single.id)
     await client.scrub()
@@ -176,7 +176,7 @@ export async function provokeFork (): Promise<void> {
   try {
     await nodes.start([0, 1, 2])
     await nodes.write(async client => {
-      const stream = await client.createStream('forked', { replication: 3, segmentBytes: SEGMENT_BYTES })
+      const stream = await client.createStream('forked', { content: 'bytes', replication: 3, segmentBytes: SEGMENT_BYTES })
       await stream.append('the same for all')
     })
     await nodes.stop([0, 1, 2])
@@ -227,7 +227,7 @@ export async function provokeSlowDisk (): Promise<void> {
       const client = await connect({ peers: testnet.peers })
       clients.push(client)
       const stream = count === 0
-        ? await client.createStream('slow', { segmentBytes: GIB })
+        ? await client.createStream('slow', { content: 'bytes', segmentBytes: GIB })
         : await client.openStream('slow')
       writers.push(stream.writer())
     }

@@ -35,7 +35,7 @@ function print (appended: Appended): void {
 }
 
 async function write (name: string): Promise<void> {
-  const stream = await client.createStream(name, { segmentBytes: SEGMENT_BYTES })
+  const stream = await client.createStream(name, { content: 'bytes', segmentBytes: SEGMENT_BYTES })
   process.stdin.resume()
   for (let number = 0; !process.stdin.readableEnded; number++) {
     const result = await stream.append(String(number).padEnd(BLOCK_BYTES)).then(

@@ -125,7 +125,7 @@ async function creators (target: Target): Promise<Caller[]> {
   const client = await connectTo(target)
 
   return Array<Caller>(100).fill(async () => {
-    await client.createStream(randomUUID())
+    await client.createStream(randomUUID(), { content: 'bytes' })
     return 1
   })
 }

@@ -164,7 +164,7 @@ async function runScenario (scenario: CellScenario): Promise<number> {
   await using operator = await connect({ peers, keyFile, requestTimeoutMs: 15_000, deadlineMs: 120_000 })
   scenario.operator = operator
   for (let count = 0; count < QUIET_STREAMS; count++) {
-    const stream = await operator.createStream(`quiet-${count}`)
+    const stream = await operator.createStream(`quiet-${count}`, { content: 'bytes' })
     await stream.append('first')
   }
 

@@ -23,7 +23,7 @@ export async function startFlows (
 ): Promise<Workload> {
   const source = await client.createStream(FLOW_SOURCE, { content: 'records', segmentBytes: SEGMENT_BYTES })
   for (const name of FLOW_PIPELINES) {
-    await client.createStream(name, { segmentBytes: SEGMENT_BYTES })
+    await client.createStream(name, { content: 'bytes', segmentBytes: SEGMENT_BYTES })
   }
   const file = join(folder, 'handled.log')
   await writeFile(file, '')

@@ -107,7 +107,7 @@ class StatefulSet implements Changing {
     await this.#ready(pods)
     say(`${REPLICAS} pods are ready after ${seconds(performance.now() - fromMs)}`)
     this.operator = await connect({ peers: this.peers, privateKey: await loadKey(this.operatorKey) })
-    const stream = await this.operator.createStream('first')
+    const stream = await this.operator.createStream('first', { content: 'bytes' })
     await stream.append('the first block')
     this.firstAppendMs = performance.now() - fromMs
     say(`the first append is acknowledged after ${seconds(this.firstAppendMs)}`)

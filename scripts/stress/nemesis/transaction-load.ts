@@ -13,7 +13,7 @@ const WRITERS = 4
 const PAUSE_MS = 20
 
 export async function startTransactionLoad (client: Client): Promise<Workload> {
-  const stream = await client.createStream(STREAM, { segmentBytes: 256 * 1024 })
+  const stream = await client.createStream(STREAM, { content: 'bytes', segmentBytes: 256 * 1024 })
   const checker = new RecordChecker(STREAM)
   const load = new CheckedLoad([checker])
   const { ending, stopped: signal } = load

@@ -94,11 +94,11 @@ async function siege (testnet: Testnet): Promise<string[]> {
     peers: testnet.peers,
     privateKey: await loadKey(join(options.folder, 'testnet', OPERATOR_KEY_FILE))
   })
-  const stream = await client.createStream('written', { writers: [client.peerId], admins: [client.peerId] })
-  const open = await client.createStream('open', { writers: ['*'], segmentBytes: 4 * MIB })
+  const stream = await client.createStream('written', { content: 'bytes', writers: [client.peerId], admins: [client.peerId] })
+  const open = await client.createStream('open', { content: 'bytes', writers: ['*'], segmentBytes: 4 * MIB })
   const group = await groupOf(client, 'jobs', CREDIT_MAX)
   const readGroup = await groupOf(client, 'read-jobs', 1_000)
-  const pipeline = await client.createStream('open/pipelines/own', { writers: [client.peerId] })
+  const pipeline = await client.createStream('open/pipelines/own', { content: 'bytes', writers: [client.peerId] })
   // a cluster with default settings, except for what strangers are granted
   await operator.access.revoke({ subject: '*', streams: '*' })
   await operator.access.grant({

@@ -200,7 +200,7 @@ export class ArchiveSimulation extends ArchivingCluster {
   }
 
   async #create (name: string): Promise<Stream> {
-    const stream = await this.until(this.operator.createStream(name, { segmentBytes: SEGMENT_BYTES }))
+    const stream = await this.until(this.operator.createStream(name, { content: 'bytes', segmentBytes: SEGMENT_BYTES }))
     this.#keptFrom.set(stream.id, 0)
 
     return stream

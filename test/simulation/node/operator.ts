@@ -248,7 +248,7 @@ export class SimOperator {
     const isGivenUp = (): boolean => this.#isStopping
     const stream = await this.#until(
       async () =>
-        await this.#client.createStream(name, { segmentBytes: 64 * 1024 }).catch(async (err: unknown) => {
+        await this.#client.createStream(name, { content: 'bytes', segmentBytes: 64 * 1024 }).catch(async (err: unknown) => {
           if (err instanceof StreamExistsError) {
             return await this.#client.openStream(name) // the answer was lost
           }

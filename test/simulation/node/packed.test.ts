@@ -26,7 +26,7 @@ describe('a packed stream on simulated nodes', () => {
       try {
         await cluster.pass(3_000)
         const settings = { compression: 'zstd', segmentBytes: 384 * 1024 } as const
-        const stream = await cluster.until(cluster.operator.createStream('orders', settings))
+        const stream = await cluster.until(cluster.operator.createStream('orders', { content: 'bytes', ...settings }))
         const kept: string[] = []
         for (let round = 0; round < ROUNDS; round++) {
           const texts = Array.from(

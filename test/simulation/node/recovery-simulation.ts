@@ -97,7 +97,7 @@ export class RecoverySimulation extends CalmCluster {
     const prepared = this.#mistakes.flatMap(mistake => NOTICED_WITH[mistake] ?? [])
     const victim = oneOf(this, prepared.length > 0 ? prepared : VICTIMS)!
     const create = async (name: string, replication: number): Promise<Stream> =>
-      await this.until(this.operator.createStream(name, { replication, segmentBytes: SEGMENT_BYTES }))
+      await this.until(this.operator.createStream(name, { content: 'bytes', replication, segmentBytes: SEGMENT_BYTES }))
     const source = await create('source', 3)
     await create('target', victim === 'whole target' ? 2 : 3)
     let workers = this.#startWorkers()

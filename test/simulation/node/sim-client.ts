@@ -111,7 +111,7 @@ export class SimClient {
     while (true) {
       try {
         return await this.client.createStream(name, {
-          replication: 3,
+          content: 'bytes', replication: 3,
           segmentBytes: 64 * 1024,
           durability,
           ...(this.#world.profile.trims ? { retention: KEPT } : {})

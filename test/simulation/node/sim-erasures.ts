@@ -209,7 +209,7 @@ export class SimErasures {
     return await this.#insist(async () =>
       await this.#client.openStream(NAME).catch(async (err: unknown) => {
         if (err instanceof StreamNotFoundError) {
-          return await this.#client.createStream(NAME, { segmentBytes: 64 * 1024 })
+          return await this.#client.createStream(NAME, { content: 'bytes', segmentBytes: 64 * 1024 })
         }
         throw err
       })

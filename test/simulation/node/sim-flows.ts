@@ -153,7 +153,7 @@ export class SimFlows {
     work('pipe', async signal => {
       const source = await client.openStream(this.#source)
       const target = await client.openStream(this.#target).catch(async () =>
-        await client.createStream(this.#target, { segmentBytes: 64 * 1024 })
+        await client.createStream(this.#target, { content: 'bytes', segmentBytes: 64 * 1024 })
       )
       await source.pipe(target, { name, map, signal })
     }).catch((err: unknown) => {

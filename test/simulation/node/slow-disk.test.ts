@@ -11,7 +11,7 @@ describe('a writer whose master has too many bytes that wait for the disk', () =
     mock.getter(GroupCommit.prototype, 'unsyncedBytes', () => unsyncedBytes)
     try {
       await cluster.pass(1_500)
-      const stream = await cluster.until(cluster.operator.createStream('orders', { replication: 1 }))
+      const stream = await cluster.until(cluster.operator.createStream('orders', { content: 'bytes', replication: 1 }))
       const texts = async (): Promise<string[]> => (await cluster.until(stream.poll())).map(block => block.text())
       await cluster.until(stream.append('at the limit'))
       unsyncedBytes++

@@ -144,7 +144,7 @@ describe('a block of 8 MiB on a slow link', () => {
 
   it('is received behind a transfer that was abandoned', async () => {
     const single = await cluster.until(
-      cluster.operator.createStream('single', { replication: 1, blockBytesMax: 8 * MIB })
+      cluster.operator.createStream('single', { content: 'bytes', replication: 1, blockBytesMax: 8 * MIB })
     )
     const { token } = await cluster.until(single.append(value))
     limit([OPERATOR], 1.25 * ONE_MBIT)

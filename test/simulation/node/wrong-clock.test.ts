@@ -12,7 +12,7 @@ async function createWithWrongClock (seed: number): Promise<{ seconds: number, i
   const cluster = new CalmCluster(seed, 3, { moves: false, trace: line => lines.push(line) })
   try {
     cluster.machines[0]!.wall.offsetMicros += FIVE_HOURS_MICROS
-    await cluster.until(cluster.operator.createStream('orders'))
+    await cluster.until(cluster.operator.createStream('orders', { content: 'bytes' }))
 
     return {
       seconds: Math.floor(cluster.timeline.nowMs / 1_000),

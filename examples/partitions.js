@@ -4,7 +4,7 @@ import { connect } from 'catenary'
 const ORDERS = 2000
 const log = await connect()
 try {
-  const orders = await log.createStream(`orders-${Date.now()}`, { content: 'records', partitions: 3 })
+  const orders = await log.createStream(`orders-${Date.now()}`, { partitions: 3 })
   const billing = orders.group('billing', { order: 'key' })
   await billing.create()
 

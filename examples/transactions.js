@@ -4,7 +4,7 @@ import { connect, json } from 'catenary'
 
 const log = await connect()
 try {
-  const create = name => log.createStream(`${name}-${Date.now()}`, { content: 'records' })
+  const create = name => log.createStream(`${name}-${Date.now()}`)
   const requests = await create('transfers')
   const accounts = { ada: await create('ada'), alan: await create('alan') }
 

@@ -4,6 +4,7 @@ import { InvalidArgumentError, MalformedRecordError } from '../../src/base/error
 import { encodeRecord } from '../../src/chain/index.js'
 import { json } from '../../src/api/surface.js'
 import { rejection, setup } from './support.js'
+import { asStored } from '../../src/client/write/block-data.js'
 import type { BlockData, Stream } from '../../src/api/surface.js'
 import type { Setup } from './support.js'
 
@@ -55,7 +56,7 @@ describe('a client of a stream of records', () => {
     await users.append({ key: 'ada', headers: { a: 'one', b: null }, value: 'London' })
     const writer = users.writer()
     writer.write({ key: 'ada', headers: [['a', 'one'], ['a', Uint8Array.of(1)]] })
-    writer.write(encodeRecord({ headers: [], value: Buffer.from('encoded before') }))
+    writer.write(asStored(encodeRecord({ headers: [], value: Buffer.from('encoded before') })))
     await writer.close()
 
     const records = (await users.poll()).map(block => block.record())
@@ -86,14 +87,14 @@ describe('a client of a stream of records', () => {
   it('rejects an invalid record before sending it, and continues', async () => {
     const writer = users.writer()
     for (const [data, error, message] of [
-      ['text', InvalidArgumentError, 'data is text, and the stream is one of records'],
-      [Uint8Array.of(9), MalformedRecordError, 'attributes 0x9'],
+      ['\ud800', InvalidArgumentError, 'half of a surrogate pair'],
+      [asStored(Uint8Array.of(9)), MalformedRecordError, 'attributes 0x9'],
       [{ key: 5 }, InvalidArgumentError, 'key: data is 5'],
       [{ headers: { a: 5 } }, InvalidArgumentError, 'header a: data is 5'],
       [{ headers: { '\ud800': 'a' } }, MalformedRecordError, 'the name of header 0 is not UTF-8'],
       [{ key: 'ada', valeu: 'a' }, InvalidArgumentError, 'valeu'],
-      [{}, InvalidArgumentError, 'data is an object, and the stream is one of records'],
-      [null, InvalidArgumentError, 'data is null, and the stream is one of records'],
+      [{}, InvalidArgumentError, 'data is an object, not text, bytes or a record'],
+      [null, InvalidArgumentError, 'data is null, not text, bytes or a record'],
       [{ headers: 'a=one' }, InvalidArgumentError, 'headers: they are "a=one"'],
       [{ headers: ['a=one'] }, InvalidArgumentError, 'headers: number 0 is "a=one", not [name, value]']
     ] as unknown as ReadonlyArray<readonly [BlockData, typeof MalformedRecordError, string]>) {

@@ -320,7 +320,12 @@ describe('the library, for a program in TypeScript', () => {
     await client.createStream('handles')
     const ways = [{ schema }, { schema, store: 'input' as const }, type]
     const handles = await Promise.all([...ways, ...ways].map(async way => await client.openStream('handles', way)))
-    const mistakes = [{ ...type, store: 'input' }, { encode: type.encode }, { schema, store: 'all' }]
+    const mistakes = [
+      { ...type, store: 'input' },
+      { encode: type.encode },
+      { schema, store: 'all' },
+      { schema: (value: unknown) => v.safeParse(schema, value), store: 'input' }
+    ]
 
     expect(handles.map(handle => handles.indexOf(handle))).to.deep.equal([0, 1, 2, 0, 1, 2])
     for (const options of mistakes) {

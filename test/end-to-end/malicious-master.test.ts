@@ -23,6 +23,7 @@ import { join } from 'node:path'
 import { collect } from '../client/support.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { VirtualCluster } from '../cluster/virtual-cluster.js'
+import { asStored } from '../../src/client/write/block-data.js'
 import type {
   AuthorOptions,
   Client,
@@ -336,7 +337,7 @@ describe('a malicious master', () => {
     const earlier = { ...systemClock, nowMicros: () => 1000 * (cluster.now() - HOUR_MS + 5_000) }
     const stamped = stampRecord(encodeRecord({ headers: [] }), writer.peerId, earlier)
     const data = signRecord(stamped, stream.id, writer.context.connector.signer)
-    await stream.append(data, { sign: false })
+    await stream.append(asStored(data), { sign: false })
     await stream.trim({ before: 'end' })
     await cluster.sleep(6_000)
     await pay(stream, 'new')

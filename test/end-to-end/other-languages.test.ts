@@ -201,7 +201,7 @@ describe('the proofs that Kafka clients get', () => {
     expect(await produce(other)).to.contain('INVALID_RECORD')
     expect(await produce(stream)).to.equal('wrote offset 0\n')
     const [block] = await stream.poll({ authors: [author] })
-    await other.append(block!.data)
+    await other.append(block!.record())
     expect([block!.author, await authorIn(stream), await authorIn(other)]).to.deep.equal([author, author, undefined])
   })
 })

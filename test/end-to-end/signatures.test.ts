@@ -18,6 +18,7 @@ import { VirtualCluster } from '../cluster/virtual-cluster.js'
 import { batchOfFrame, RawClient } from '../features/kafka/raw-client.js'
 import { connectToGateway, gatewayWithSockets } from '../simulation/node/sim-socket.js'
 import { DeadLetters } from '../../src/features/groups/client/dead-letters.js'
+import { asStored } from '../../src/client/write/block-data.js'
 import type { Client, Stream, StreamSettings } from '../../src/api/surface.js'
 
 function numbered (count: number): string[] {
@@ -268,7 +269,7 @@ describe('signed records', () => {
     await setClocks(0)
     const unsigned = encodeRecord({ headers: [], value: Buffer.alloc(500), time: cluster.now() })
     const committing = client.transaction(tx => {
-      tx.append(stream, unsigned)
+      tx.append(stream, asStored(unsigned))
       tx.append(stream, { value: 'committed' }, { sign: true })
     })
 
@@ -294,7 +295,7 @@ describe('signed records', () => {
     const dead = await create()
     const { token } = await jobs.append({ value: 'first' }, { sign: true })
     await jobs.append({ value: 'forged' })
-    await jobs.append((await jobs.fetch(token)).data)
+    await jobs.append((await jobs.fetch(token)).record())
     await jobs.append({ value: 'last' }, { sign: true })
     const careless = jobs.group('work', { from: 'start' })
     const rejecting = careless.consume(async delivery => await delivery.term('bad'))
@@ -317,8 +318,8 @@ describe('signed records', () => {
       const attacker = await cluster.connect()
       const same = await attacker.openStream(stream.name)
       const replays = [
-        same.append(data, { sign: false }),
-        attacker.transaction(tx => tx.append(same, data, { sign: false }))
+        same.append(asStored(data), { sign: false }),
+        attacker.transaction(tx => tx.append(same, asStored(data), { sign: false }))
       ]
 
       for (const { message } of await Promise.all(replays.map(failureOf))) {
@@ -330,16 +331,16 @@ describe('signed records', () => {
       const stream = await create({ requireSignatures: true })
       const wrong = [
         { value: 'unsigned' },
-        signedFor(await create(), 'other'),
-        signedFor(stream, 'old', -3_601_000),
-        signedFor(stream, 'new', 90_000)
+        asStored(signedFor(await create(), 'other')),
+        asStored(signedFor(stream, 'old', -3_601_000)),
+        asStored(signedFor(stream, 'new', 90_000))
       ]
       for (const data of wrong) {
         expect(await failureOf(stream.append(data, { sign: false }))).to.include({ name: 'MalformedRecordError' })
         expect(await failureOf(client.transaction(tx => tx.append(stream, data, { sign: false }))))
           .to.include({ name: 'MalformedRecordError' })
       }
-      await stream.append(signedFor(stream, 'relayed'), { sign: false })
+      await stream.append(asStored(signedFor(stream, 'relayed')), { sign: false })
 
       expect(await signedValuesOf(stream)).to.deep.equal(['relayed'])
     })

@@ -41,7 +41,7 @@ describe('a restore in a living cluster', () => {
 
   /** Creates a stream with blocks of a tenth of a segment. */
   async function create (name: string, count: number, settings: StreamSettings = {}): Promise<Stream> {
-    const stream = await client.createStream(name, { segmentBytes: SEGMENT_BYTES, ...settings })
+    const stream = await client.createStream(name, { content: 'bytes', segmentBytes: SEGMENT_BYTES, ...settings })
     for (let number = 0; number < count; number++) {
       await stream.append(`${name} ${number}`.padEnd(6_000))
     }

@@ -72,11 +72,14 @@ export function encodeRecord ({ key, headers, value, time }: StreamRecord): Uint
 
 /**
  * Encodes a record that has only a value, several times as fast as `encodeRecord`. A small result shares its buffer
- * with other arrays, so it should be released soon.
+ * with other arrays, so it should be released soon. Text must be well-formed.
  *
  * @internal
  */
-export function encodeValue (value: Uint8Array): Uint8Array {
+export function encodeValue (value: Uint8Array | string): Uint8Array {
+  if (typeof value === 'string') {
+    return fromText(`\0\0\0${value}`)
+  }
   const record = allocateShared(VALUE_AT + value.length)
   record[0] = 0
   record[1] = 0

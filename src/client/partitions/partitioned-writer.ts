@@ -223,22 +223,22 @@ export class StreamWriter<Data = BlockData> {
    * `drained()`
    */
   write (data: Data, options?: RouteOptions): boolean {
-    this.#take(this.#prepare(data), options === undefined ? undefined : ROUTE_OPTIONS.of(options))
+    this.#take(this.#encode(data), options === undefined ? undefined : ROUTE_OPTIONS.of(options))
 
     return this.#bytes < this.#options.inFlightBytes
   }
 
   /** Writes one block and waits for its acknowledgement. */
   async append (data: Data, options?: RouteOptions): Promise<StreamAppendResult> {
-    return await this.add(this.#prepare(data), ROUTE_OPTIONS.of(options))
+    return await this.add(this.#encode(data), ROUTE_OPTIONS.of(options))
   }
 
   /**
-   * Like `append`, with options for the block's frame. If the writer refuses the block, this method throws
-   * synchronously instead of returning a rejected promise.
+   * Like `append`, for data that is already encoded, with options for its frame. If the writer refuses the block, this
+   * method throws synchronously instead of returning a rejected promise.
    * @internal
    */
-  add (data: BlockData, options: FrameOptions & RouteOptions): Promise<StreamAppendResult> {
+  add (data: Uint8Array, options: FrameOptions & RouteOptions): Promise<StreamAppendResult> {
     const result = Promise.withResolvers<StreamAppendResult>()
     // The options are copied field by field for speed. Using the spread operator here, and for the result in
     // `#onAnswer`, would make a run of small appends a third slower.
@@ -364,9 +364,11 @@ export class StreamWriter<Data = BlockData> {
     }
   }
 
-  #prepare (data: Data): BlockData {
+  #encode (data: Data): Uint8Array {
     // After a restart, a named writer has to repeat its records exactly, so they must not depend on a trace.
-    return this.#options.name == null ? this.#partitions.prepare(data) : this.#partitions.untyped(data)
+    const prepared = this.#options.name == null ? this.#partitions.prepare(data) : this.#partitions.untyped(data)
+
+    return this.#toBytes(prepared)
   }
 
   #checkFailure (): void {
@@ -383,8 +385,7 @@ export class StreamWriter<Data = BlockData> {
     }
   }
 
-  #take (given: BlockData, wishes: Wishes | undefined): void {
-    const plain = this.#toBytes(given)
+  #take (plain: Uint8Array, wishes: Wishes | undefined): void {
     const data = this.#options.sign === true ? stamped(plain, this.#partitions.context) : plain
     this.#checkOpen()
     if (data.length > this.#blockBytesMax) {

@@ -150,7 +150,7 @@ function recordBytesOf (data: BlockData): Uint8Array {
     return data.bytes
   }
   if (isValueData(data)) {
-    return encodeValue(bytesOf(data))
+    return encodeValue(typeof data === 'string' && data.isWellFormed() ? data : bytesOf(data))
   }
   if (!isRecordData(data)) {
     const unknown = fieldsOf(data).find(name => !RECORD_FIELDS.includes(name))

@@ -64,7 +64,11 @@ export async function benchFailover (options: FailoverBench, onPause: (pause: Pa
     const client = await connect({ cluster: testnet.cluster, peers: testnet.peers })
     const watcher = await connect({ peers: testnet.peers, requestTimeoutMs: STATUS_TIMEOUT_MS })
     try {
-      const stream = await client.createStream('failover', { content: 'bytes', replication: NODES, segmentBytes: options.segmentBytes })
+      const stream = await client.createStream('failover', {
+        content: 'bytes',
+        replication: NODES,
+        segmentBytes: options.segmentBytes
+      })
       return await new Failovers(testnet, stream, watcher, onPause).run(options)
     } finally {
       await Promise.all([client.close(), watcher.close()])

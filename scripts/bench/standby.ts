@@ -48,7 +48,11 @@ async function secondsFor (work: Promise<unknown>): Promise<number> {
 async function createIdle (client: Client): Promise<void> {
   const names = Array.from({ length: Number(values.partitions) / STREAM_PARTITIONS - 1 }, (_, index) => `idle-${index}`)
   await inParallel(names, 4, async name => {
-    const stream = await client.createStream(name, { content: 'bytes', partitions: STREAM_PARTITIONS, segmentBytes: 1024 * 1024 })
+    const stream = await client.createStream(name, {
+      content: 'bytes',
+      partitions: STREAM_PARTITIONS,
+      segmentBytes: 1024 * 1024
+    })
     for (let partition = 0; partition < STREAM_PARTITIONS; partition++) {
       await stream.append('one record', { partition })
     }

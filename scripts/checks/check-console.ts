@@ -245,7 +245,8 @@ async function takeLargeCluster (): Promise<void> {
 
 /** Creates streams and groups, and starts to write. `done` settles after `stop`. */
 async function write (client: Client): Promise<{ readonly done: Promise<void> }> {
-  const create = async (name: string): Promise<Stream> => await client.createStream(name, { content: 'bytes', segmentBytes: 1024 * 1024 })
+  const create = async (name: string): Promise<Stream> =>
+    await client.createStream(name, { content: 'bytes', segmentBytes: 1024 * 1024 })
   const orders = await client.createStream('orders', {
     content: 'records',
     segmentBytes: 64 * 1024,

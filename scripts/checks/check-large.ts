@@ -136,7 +136,11 @@ async function load (data: string, seconds: number, pauseMs: number): Promise<vo
     await using client = await connect({ peers: testnet.peers, ...PATIENT })
     const stream = await client.createStream('small', { content: 'bytes' })
     for (let index = 0; index < WRITERS; index++) {
-      await client.createStream(`large-${index}`, { content: 'bytes', blockBytesMax: LARGE_BLOCK_BYTES_MAX, retention: { segments: 1 } })
+      await client.createStream(`large-${index}`, {
+        content: 'bytes',
+        blockBytesMax: LARGE_BLOCK_BYTES_MAX,
+        retention: { segments: 1 }
+      })
     }
     const sample = async (): Promise<number[]> =>
       await Promise.all(testnet.nodes.map(async ({ pid }) => memoryOf(pid!)))

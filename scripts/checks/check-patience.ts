@@ -89,7 +89,9 @@ async function manyStreams (cluster: LimitedCluster, client: Client): Promise<st
   // on a busy machine, a call may miss its deadline
   const create = async (name: string, partitions: number): Promise<void> => {
     try {
-      await (await client.createStream(name, { content: 'bytes', partitions, ...SMALL })).partitions.at(-1)!.append('record')
+      await (await client.createStream(name, { content: 'bytes', partitions, ...SMALL })).partitions.at(-1)!.append(
+        'record'
+      )
     } catch {
       failed++
     }

@@ -87,7 +87,11 @@ try {
   const client = await cluster.operator()
   const loads: Load[] = []
   for (const [index, replication] of REPLICATIONS.entries()) {
-    loads.push(new Load(await client.createStream(`orders-${index}`, { content: 'bytes', replication, segmentBytes: SEGMENT_BYTES })))
+    loads.push(
+      new Load(
+        await client.createStream(`orders-${index}`, { content: 'bytes', replication, segmentBytes: SEGMENT_BYTES })
+      )
+    )
   }
   const timer = setInterval(() => loads.forEach(load => load.measurePause()), LOOK_EVERY_MS).unref()
 

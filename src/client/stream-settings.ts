@@ -348,7 +348,9 @@ export type SettingName = keyof Required<StreamSettings>
 export type DeclaredSetting = SettingDeclaration<unknown> & { readonly name: SettingName, readonly isFixed: boolean }
 
 /** @internal */
-export const DECLARED_SETTINGS: readonly DeclaredSetting[] = Object.entries(DECLARATIONS).map(([name, declaration]) => ({
+export const DECLARED_SETTINGS: readonly DeclaredSetting[] = Object.entries(DECLARATIONS).map((
+  [name, declaration]
+) => ({
   ...declaration as SettingDeclaration<unknown>,
   name: name as SettingName,
   isFixed: name !== 'partitions' && FIXED_SETTINGS.some(fixed => fixed === name)

@@ -31,7 +31,7 @@ describe('catenary append', () => {
   }
   const lines = async (): Promise<string[]> => {
     const blocks = (await shell.run('read orders --json')).stdout.trim().split('\n').filter(line => line !== '')
-    return blocks.map(block => (JSON.parse(block) as { data: string }).data)
+    return blocks.map(block => (JSON.parse(block) as { value: string }).value)
   }
   const lastToken = async (): Promise<string> => {
     const blocks = (await shell.run('read orders --json')).stdout.trim().split('\n')
@@ -277,6 +277,13 @@ describe('catenary append', () => {
         expect(await holds(`--input other ${skip}`)).to.match(/^catenary: InvalidProof: .*(line|record) \d of other/)
       })
     }
+
+    it('a whole file that a program has appended as one value', async () => {
+      await write('whole', 'one\ntwo\n')
+      await shell.run('append orders --binary --proof r.json', record('one\ntwo\n'))
+
+      expect(await holds('--input whole')).to.equal('holds')
+    })
 
     it('several files, and reports which line differs', async () => {
       await write('a', 'one\ntwo')

@@ -9,7 +9,7 @@ describe('catenary with a stream of records', () => {
 
   beforeEach(async () => {
     shell = new FakeShell()
-    await shell.run('stream create users --content records')
+    await shell.run('stream create users')
   })
 
   it('names --key-separator for a line without the key that a compacted stream needs', async () => {
@@ -89,22 +89,22 @@ describe('catenary with a stream of records', () => {
   })
 
   it('prints the bytes of a stream of bytes in a format, too, which has no keys', async () => {
-    await shell.run('stream create lines')
+    await shell.run('stream create lines --content bytes')
     await shell.run('append lines', 'one\n')
     expect((await shell.run('read lines --format [%h|%k|%H|%v]')).stdout).to.equal('[0|||one]\n')
     expect(await shell.run('append lines --key-separator :', 'a:b\n')).to.include({ code: 1 }).and.to.have.property(
       'stderr'
-    ).that.matches(/^catenary: InvalidArgument: .*--content records\n$/)
+    ).that.matches(/^catenary: InvalidArgument: .*without --content bytes\n$/)
   })
 
   it('reports that an invalid record was not written, and how to skip it', async () => {
     const blocks = ['00000076', '0900', '00000077'].map(hex => Buffer.from(hex, 'hex'))
     const input = Buffer.concat(blocks.flatMap(block => [Buffer.from([block.length, 0, 0, 0]), block]))
-    const { code, stderr } = await shell.run('append users --binary', input)
+    const { code, stderr } = await shell.run('append users --binary --encoded', input)
     expect(code).to.equal(1)
     expect(stderr).to.match(/appended 1 block at height 0, up to record 1 /).and.contain('--skip-lines 2\n').and.not
       .contain('may have been written')
-    expect((await shell.run('append users --binary --skip-lines 2', input)).code).to.equal(0)
+    expect((await shell.run('append users --binary --encoded --skip-lines 2', input)).code).to.equal(0)
     expect((await shell.run('read users')).stdout).to.equal('v\nw\n')
   })
 

@@ -255,7 +255,7 @@ describe('the command line', () => {
 
   describe('over a cluster', () => {
     beforeEach(async () => {
-      await shell.run('stream create orders --segment-size 1MiB')
+      await shell.run('stream create orders --content bytes --segment-size 1MiB')
     })
 
     it('creates, lists and shows streams', async () => {
@@ -365,7 +365,7 @@ describe('the command line', () => {
     it('names the option that creates a stream of records', async () => {
       for (const option of ['--id x', '--sign']) {
         expect((await shell.run(`append orders ${option}`, 'one')).stderr).to.contain(
-          'stream create NAME --content records'
+          'stream create NAME, without --content bytes'
         )
       }
     })
@@ -454,13 +454,24 @@ describe('the command line', () => {
       )
     })
 
+    it('takes and prints the values of records with --binary', async () => {
+      const input = Buffer.from([3, 0, 0, 0, 0, 0, 0, 2, 0, 0, 0, 10, 65])
+      await shell.run('stream create values')
+      await shell.run('append values --binary', input)
+
+      expect((await shell.run('read values')).stdout).to.equal('\0\0\0\n\nA\n')
+      expect(Buffer.from((await shell.run('read values --binary')).stdout, 'latin1')).to.deep.equal(input)
+    })
+
     it('prints records unchanged, with their keys, and accepts that output as input', async () => {
       for (const name of ['users', 'restored']) {
-        await shell.run(`stream create ${name} --content records`)
+        await shell.run(`stream create ${name}`)
       }
       await shell.run('append users --key-separator : --tombstones --header source=import', 'ada:London\nalan:\n')
-      const copied = await shell.run('read users --binary')
-      expect(await shell.run('append restored --binary', Buffer.from(copied.stdout, 'latin1'))).to.include({ code: 0 })
+      const copied = await shell.run('read users --binary --encoded')
+      expect(await shell.run('append restored --binary --encoded', Buffer.from(copied.stdout, 'latin1'))).to.include({
+        code: 0
+      })
 
       const read = async (name: string): Promise<unknown[]> =>
         (await shell.run(`--json read ${name}`)).stdout.trim().split('\n').map(line => {

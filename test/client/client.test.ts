@@ -111,7 +111,11 @@ describe('a client', () => {
 
     it('creates a stream once, though the first answer is lost', async () => {
       all.connector.lostCreates = 2
-      const stream = await all.client.createStream('other', { replication: 2, segmentBytes: 1024 * 1024 })
+      const stream = await all.client.createStream('other', {
+        content: 'bytes',
+        replication: 2,
+        segmentBytes: 1024 * 1024
+      })
 
       expect(new Set(all.connector.nonces.slice(1)).size).to.equal(1)
       expect(all.connector.nonces).to.have.length(4)
@@ -126,14 +130,17 @@ describe('a client', () => {
     })
 
     it('creates streams of groups and pipelines without erasable data', async () => {
-      expect((await all.client.createStream(pipelineStreamName('orders', 'billing'))).settings.erasable).to.equal(
+      expect(
+        (await all.client.createStream(pipelineStreamName('orders', 'billing'), { content: 'bytes' })).settings.erasable
+      ).to.equal(
         undefined
       )
-      expect((await all.client.createStream('permanent', { erasable: false })).settings.erasable).to.equal(undefined)
+      expect((await all.client.createStream('permanent', { content: 'bytes', erasable: false })).settings.erasable).to
+        .equal(undefined)
     })
 
     it('names the existing stream when a name is taken', async () => {
-      const error = await rejection(all.client.createStream('orders'))
+      const error = await rejection(all.client.createStream('orders', { content: 'bytes' }))
 
       expect(error).to.be.instanceOf(StreamExistsError).with.property('stream', all.stream.id)
     })
@@ -151,19 +158,25 @@ describe('a client', () => {
 
     it('opens an existing stream unchanged on request', async () => {
       const accepting = { ifExists: 'open', acceptDifferences: true } as const
-      const existing = await all.client.createStream('orders', { replication: 2 }, accepting)
+      const existing = await all.client.createStream('orders', { content: 'bytes', replication: 2 }, accepting)
       expect(existing).to.equal(all.stream)
       expect(existing.settings.replication).to.equal(3)
-      expect((await all.client.createStream('new', {}, { ifExists: 'open' })).name).to.equal('new')
+      expect((await all.client.createStream('new', { content: 'bytes' }, { ifExists: 'open' })).name).to.equal('new')
       expect(await all.client.createStream('orders', { content: 'records' }, accepting)).to.equal(all.stream)
       expect(await rejection(all.client.createStream('orders', { keyIndex: true }, { ifExists: 'open' })))
         .to.have.deep.property('differences', ['content is bytes, not records', 'keyIndex is false, not true'])
     })
 
     it('sends no request for invalid settings', async () => {
-      expect(await rejection(all.client.createStream('with space'))).to.be.instanceOf(InvalidArgumentError)
-      expect(await rejection(all.client.createStream('x', { replication: 0 }))).to.be.instanceOf(InvalidArgumentError)
-      expect(await rejection(all.client.createStream(all.stream.id))).to.be.instanceOf(InvalidArgumentError)
+      expect(await rejection(all.client.createStream('with space', { content: 'bytes' }))).to.be.instanceOf(
+        InvalidArgumentError
+      )
+      expect(await rejection(all.client.createStream('x', { content: 'bytes', replication: 0 }))).to.be.instanceOf(
+        InvalidArgumentError
+      )
+      expect(await rejection(all.client.createStream(all.stream.id, { content: 'bytes' }))).to.be.instanceOf(
+        InvalidArgumentError
+      )
       expect(all.connector.nonces).to.have.length(1)
     })
 
@@ -188,7 +201,7 @@ describe('a client', () => {
     })
 
     it('rejects the genesis of another stream', async () => {
-      const other = await all.client.createStream('other')
+      const other = await all.client.createStream('other', { content: 'bytes' })
       const { genesisBytes } = all.cluster.log(other.id)
       all.cluster.node(0).lookupAs = answer => ({ ...answer, genesisBytes })
       all.cluster.node(1).lookupAs = answer => ({ ...answer, genesisBytes })
@@ -784,7 +797,7 @@ describe('a client', () => {
   it('does not change the groups of a new stream with the name of a removed one', async () => {
     const { cluster, connector, log: { settings, stream: removed } } = all
     cluster.logs.delete(removed)
-    const stream = await all.client.createStream('orders')
+    const stream = await all.client.createStream('orders', { content: 'bytes' })
     cluster.create({
       settings: { ...settings, erasable: undefined, name: groupStreamName('orders', 'billing') },
       nonce: 'ab'.repeat(16)
@@ -806,7 +819,7 @@ describe('a client', () => {
   it('does not change the pipelines of a new stream with the name of a removed one', async () => {
     const { cluster, connector, log: { settings, stream: removed } } = all
     cluster.logs.delete(removed)
-    const stream = await all.client.createStream('orders')
+    const stream = await all.client.createStream('orders', { content: 'bytes' })
     cluster.create({
       settings: { ...settings, erasable: undefined, name: pipelineStreamName('orders', 'import') },
       nonce: 'ab'.repeat(16)
@@ -832,7 +845,7 @@ describe('a client', () => {
     writer.write('block 0')
     const others = []
     for (let number = 0; number < 12; number++) {
-      others.push(await all.client.createStream(`other-${number}`))
+      others.push(await all.client.createStream(`other-${number}`, { content: 'bytes' }))
       await others[number]!.append('first')
     }
     expect(all.client.context.calls.handles.size).to.equal(5)

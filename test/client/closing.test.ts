@@ -190,7 +190,7 @@ describe('closing a client', () => {
     all.cluster.nodes.forEach(node => {
       node.isDown = true
     })
-    const create = rejection(all.client.createStream('invoices'))
+    const create = rejection(all.client.createStream('invoices', { content: 'bytes' }))
     await turn()
     await all.client.close({ timeoutMs: 60_000 })
 

@@ -18,7 +18,7 @@ export const EVERY_CALL: readonly SomeCall[] = [
   {
     name: 'createStream',
     writes: true,
-    call: async ({ client }, _, signal) => client.createStream('invoices', {}, { signal })
+    call: async ({ client }, _, signal) => client.createStream('invoices', { content: 'bytes' }, { signal })
   },
   { name: 'openStream', asks: true, call: async ({ client }, _, signal) => client.openStream('orders', { signal }) },
   { name: 'listStreams', asks: true, call: async ({ client }, _, signal) => client.listStreams({ signal }) },

@@ -298,7 +298,7 @@ describe('a hostile node', () => {
   })
 
   it("can't get the other one of two shards blamed by denying an erasure", async () => {
-    const stream = await all.client.createStream('pair', { replication: 2 })
+    const stream = await all.client.createStream('pair', { content: 'bytes', replication: 2 })
     await stream.append('x')
     const [first, second] = all.cluster.nodes
     const ranges = [{ from: 0, to: 1 }]
@@ -335,7 +335,7 @@ describe('a hostile node', () => {
   })
 
   it("can't open another stream for an id or a token", async () => {
-    const other = await all.client.createStream('other')
+    const other = await all.client.createStream('other', { content: 'bytes' })
     const tokens = await appendNumbers(all.stream, 0, 1)
     for (const log of [all.log, all.cluster.log(other.id)]) {
       log.seal(all.cluster.shards)
@@ -365,7 +365,7 @@ describe('a hostile node', () => {
         await honest.createStream(peer, { ...request, settings: { ...request.settings, readers: ['*'] } }, signal)
     })
 
-    expect(await rejection(client.createStream('secret'))).to.be.instanceOf(ProtocolError)
+    expect(await rejection(client.createStream('secret', { content: 'bytes' }))).to.be.instanceOf(ProtocolError)
   })
 
   it("can't add a partition of its own to a new stream", async () => {
@@ -379,7 +379,7 @@ describe('a hostile node', () => {
       { deadlineMs: 200 }
     )
 
-    expect((await rejection(client.createStream('wide', { partitions: 2 }))).message).to.contain(
+    expect((await rejection(client.createStream('wide', { content: 'bytes', partitions: 2 }))).message).to.contain(
       "the catalog doesn't have stream"
     )
   })

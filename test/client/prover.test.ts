@@ -23,7 +23,7 @@ describe('a stream with many segments', () => {
     clients = []
     received = 0
     blamed = []
-    log = cluster.log((await connect().client.createStream('orders')).id)
+    log = cluster.log((await connect().client.createStream('orders', { content: 'bytes' })).id)
   })
   afterEach(async () => {
     await Promise.all(clients.map(async client => client.close()))

@@ -780,7 +780,7 @@ describe('reading a stream', () => {
     await all.stream.lock()
     expect(await all.stream.tail()).to.include({ end: 35, token: tokens[29], height: 32 })
 
-    const empty = await all.client.createStream('empty')
+    const empty = await all.client.createStream('empty', { content: 'bytes' })
     expect(await empty.tail()).to.deep.equal({ end: 0 })
   })
 

@@ -109,7 +109,7 @@ describe('a client of a stream of records', () => {
   it('reports that a stream of bytes has no records', async () => {
     expect(await rejection(all.stream.append({ value: 'one' }))).to.be.instanceOf(InvalidArgumentError).with.property(
       'message'
-    ).that.contains("content: 'records'")
+    ).that.contains("without content: 'bytes'")
     await all.stream.append('')
     const [block] = await all.stream.poll()
     expect(() => block?.record()).to.throw(MalformedRecordError, 'it is empty')

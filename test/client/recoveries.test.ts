@@ -271,7 +271,7 @@ describe('a recovered stream', () => {
     }
 
     beforeEach(async () => {
-      target = await clients[0]!.createStream('copies')
+      target = await clients[0]!.createStream('copies', { content: 'bytes' })
       targetLog = cluster.log(target.id)
       start()
       await has(...numbers(0, 5))

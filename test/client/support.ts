@@ -13,7 +13,7 @@ export interface Setup {
   readonly log: FakeLog
 }
 
-/** A client of a cluster in memory, with one stream; times are short, so that what fails fails soon. */
+/** A client of a cluster in memory, with one stream of bytes; times are short, so that what fails fails soon. */
 export async function setup (
   { local, ...options }: Partial<ClientOptions> & { readonly local?: (cluster: FakeCluster) => FakeNode } = {},
   settings: StreamSettings = {}
@@ -29,7 +29,7 @@ export async function setup (
     onInvalidData: () => {},
     ...options
   })
-  const stream = await client.createStream('orders', settings)
+  const stream = await client.createStream('orders', { content: 'bytes', ...settings })
 
   return { cluster, connector, client, stream, log: cluster.log(stream.id) }
 }

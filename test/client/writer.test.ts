@@ -189,7 +189,7 @@ describe('a writer', () => {
   })
 
   it('does not look for another master while a slow one still answers requests for other streams', async () => {
-    const other = await all.client.createStream('other')
+    const other = await all.client.createStream('other', { content: 'bytes' })
     await other.append('before')
     const writer = write(5, { answerTimeoutMs: 60_000 })
     await writer.flush()

@@ -13,7 +13,7 @@ describe("a stream's life", () => {
   before(async () => {
     cluster = await VirtualCluster.start(3)
     client = await cluster.connect()
-    stream = await client.createStream('orders')
+    stream = await client.createStream('orders', { content: 'bytes' })
   })
 
   after(async () => {

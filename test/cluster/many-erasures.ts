@@ -67,8 +67,8 @@ export class ManyErasures {
   /** Writes and copies the records. Returns the heights of those to erase, no two of which adjoin. */
   async #write (): Promise<number[]> {
     const settings = { segmentBytes: 1024 * 1024 }
-    const people = await this.#client.createStream('people', settings)
-    const copies = await this.#client.createStream('copies', settings)
+    const people = await this.#client.createStream('people', { content: 'bytes', ...settings })
+    const copies = await this.#client.createStream('copies', { content: 'bytes', ...settings })
     const writer = people.writer({ frameBytes: 1024 })
     for (let number = 0; number < this.#count; number++) {
       writer.write(`kept ${number}`)

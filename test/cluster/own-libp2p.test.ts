@@ -30,7 +30,7 @@ describe('a client with an existing libp2p', () => {
         peers: cluster.file.nodes.flatMap(({ addresses }) => addresses)
       })
       expect(client.peerId).to.equal(libp2p.peerId.toString())
-      const stream = await client.createStream('own', { replication: 1 })
+      const stream = await client.createStream('own', { content: 'bytes', replication: 1 })
       const { token } = await stream.append('over it')
       expect(new TextDecoder().decode((await client.fetch(token)).data)).to.equal('over it')
       await client.close()

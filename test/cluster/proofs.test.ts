@@ -19,7 +19,7 @@ describe('proofs', () => {
   before(async () => {
     cluster = await VirtualCluster.start(3)
     client = await cluster.connect()
-    stream = await client.createStream('proven', { segmentBytes: 64 * 1024 })
+    stream = await client.createStream('proven', { content: 'bytes', segmentBytes: 64 * 1024 })
   })
 
   after(async () => {

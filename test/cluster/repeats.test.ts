@@ -18,7 +18,7 @@ describe('a producer that repeats blocks that may have been written', () => {
   before(async () => {
     cluster = await VirtualCluster.start(3)
     client = await cluster.connect()
-    stream = await client.createStream('orders', { replication: 3, segmentBytes: 64 * 1024 })
+    stream = await client.createStream('orders', { content: 'bytes', replication: 3, segmentBytes: 64 * 1024 })
   })
 
   after(async () => {

@@ -14,7 +14,7 @@ describe('changed settings', () => {
   before(async () => {
     cluster = await VirtualCluster.start(3)
     client = await cluster.connect()
-    stream = await client.createStream('orders', { replication: 1, segmentBytes: 256 * KiB })
+    stream = await client.createStream('orders', { content: 'bytes', replication: 1, segmentBytes: 256 * KiB })
   })
 
   after(async () => {
@@ -73,7 +73,7 @@ describe('changed settings', () => {
   })
 
   it('are visible to clients that open the stream later', async () => {
-    const small = await client.createStream('grown', { frameBytesMax: 8 * KiB })
+    const small = await client.createStream('grown', { content: 'bytes', frameBytesMax: 8 * KiB })
     await small.alter({ frameBytesMax: 256 * KiB, durability: 'interval' })
     // a node that doesn't know about the new segment yet returns the old settings
     const later = await eventually('the new settings are known', async () => {
@@ -116,7 +116,7 @@ describe('changed settings', () => {
   })
 
   it('of a stream that has ended stay as they are', async () => {
-    const locked = await client.createStream('locked')
+    const locked = await client.createStream('locked', { content: 'bytes' })
     await locked.lock()
 
     expect(await failureOf(locked.alter({ replication: 1 }))).to.be.instanceOf(StreamLockedError)

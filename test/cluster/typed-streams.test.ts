@@ -434,7 +434,7 @@ describe('the library, for a program in TypeScript', () => {
       stream.fetch('nonsense'),
       stream.append({ key: 'ada', value: undefined }),
       stream.append({ value: new Uint8Array(9 << 20) }),
-      stream.append(Uint8Array.of(255)),
+      stream.append(255 as never),
       client.transaction(tx => tx.append(stream, { key: 'ada', value: undefined })),
       client.createStream('no spaces'),
       client.openStream('mistakes', { schema: {} as never }),

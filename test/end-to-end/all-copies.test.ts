@@ -96,7 +96,10 @@ describe('erasing a record', () => {
       // a node uses it for small writes while others are in flight
       copy: async () => {
         const others = await Promise.all(
-          Array.from({ length: 8 }, async (_, index) => await client.createStream(`other-${index}`, { content: 'bytes', ...SMALL }))
+          Array.from(
+            { length: 8 },
+            async (_, index) => await client.createStream(`other-${index}`, { content: 'bytes', ...SMALL })
+          )
         )
         await eventually('the journal has it', async () => {
           await Promise.all([...others.map(async other => await other.append('x', { ack: 'all' })), appendMarked()])

@@ -66,7 +66,11 @@ describe('a backup of a cluster', () => {
       keyFile: join(cluster.dir, OPERATOR_KEY_FILE),
       deadlineMs: 300_000
     })
-    orders = await client.createStream('orders', { content: 'bytes', segmentBytes: SEGMENT_BYTES, readers: [client.peerId] })
+    orders = await client.createStream('orders', {
+      content: 'bytes',
+      segmentBytes: SEGMENT_BYTES,
+      readers: [client.peerId]
+    })
     await write(200)
     const group = orders.group('billing', { from: 'start' })
     const deliveries = await group.fetch(100, { waitMs: 20_000 })

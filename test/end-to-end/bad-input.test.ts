@@ -115,7 +115,9 @@ describe('bad input', () => {
     expect(await failureOf(client.openStream(unknown))).to.be.instanceOf(StreamNotFoundError)
     expect(await failureOf(stream.append(Buffer.alloc(256 * 1024)))).to.be.instanceOf(TooLargeError)
     for (const segmentBytes of [64 * 1024 - 1, 1024 * 1024 * 1024 + 1]) {
-      expect(await failureOf(client.createStream('odd', { content: 'bytes', segmentBytes }))).to.be.instanceOf(InvalidArgumentError)
+      expect(await failureOf(client.createStream('odd', { content: 'bytes', segmentBytes }))).to.be.instanceOf(
+        InvalidArgumentError
+      )
     }
   })
 

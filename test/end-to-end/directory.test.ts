@@ -12,7 +12,11 @@ const LINES = 3000
 
 /** A stream of many segments, and the index of the one node that has no shard of it. */
 async function longStream (cluster: LocalCluster, name = 'long'): Promise<{ stream: Stream, outside: number }> {
-  const stream = await (await cluster.connect()).createStream(name, { content: 'bytes', replication: 3, segmentBytes: 64 * 1024 })
+  const stream = await (await cluster.connect()).createStream(name, {
+    content: 'bytes',
+    replication: 3,
+    segmentBytes: 64 * 1024
+  })
   await using writer = stream.writer()
   await writeLines(writer, 0, LINES)
   await writer.flush()

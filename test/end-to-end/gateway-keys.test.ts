@@ -72,7 +72,10 @@ describe('keys at a gateway', () => {
     const refusalsFor = async (whole: string): Promise<string[]> => {
       const refusals = []
       for (const suffix of ['', '/pipelines/copy', '/groups/billing', '/compacted', '/pipelines/copy/groups/billing']) {
-        const refusal = await client.createStream(`${whole}/1${suffix}`, { content: 'bytes' }).then(() => 'created', String)
+        const refusal = await client.createStream(`${whole}/1${suffix}`, { content: 'bytes' }).then(
+          () => 'created',
+          String
+        )
         refusals.push(refusal.replaceAll(whole, 'NAME'))
       }
       return refusals

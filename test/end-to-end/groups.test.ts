@@ -506,7 +506,10 @@ describe('a consumer group', () => {
     expect(await refused(stream.group('any', { order: 'strict' }).create())).to.be.instanceOf(GroupDiffersError)
       .with.property('message').that.contains('delete the group and make it again')
     expect(await refused(stream.group('any').alter({ sessionTimeoutMs: 5 }))).to.be.instanceOf(InvalidArgumentError)
-    expect(await refused(client.createStream('bytes/groups/mine', { content: 'bytes' }))).to.have.property('name', 'NotAllowedError')
+    expect(await refused(client.createStream('bytes/groups/mine', { content: 'bytes' }))).to.have.property(
+      'name',
+      'NotAllowedError'
+    )
     expect(await refused((await client.openStream('bytes/groups/any')).append('forged'))).to.have.property(
       'name',
       'NotAllowedError'

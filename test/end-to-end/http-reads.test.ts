@@ -501,7 +501,24 @@ describe('reads over HTTP', () => {
         byPart.push(...await statusesOf(`b${guess}/3`, [`[${medium},${guess},${large}]`]))
       }
 
-      expect([byCount, byPart]).to.deep.equal([[204, 204], [204, 204]])
+      expect([byCount, byPart]).to.deep.equal([[422, 422], [204, 204]])
+    })
+
+    it("refuse a repeat with other later records or indexed headers, also if its caller can't read", async () => {
+      const [stream] = await create({ indexedHeaders: ['type'] })
+      const [user] = await userWith({ rights: ['append'], streams: stream.name })
+      const paid = { json: 2, headers: { type: 'Paid' } }
+      const rests = [[paid], [paid], [{ ...paid, json: 3 }], [{ ...paid, headers: { type: 'Cancelled' } }], []]
+      const statuses = []
+      for (const rest of rests) {
+        const path = `records/${stream.name}`
+        const withKey = await user.post(path, JSON.stringify([{ json: 1 }, ...rest]), { 'idempotency-key': 'a' })
+        const withId = await user.post(path, JSON.stringify([{ json: 1, headers: { 'catenary-id': 'b' } }, ...rest]))
+        statuses.push([withKey.status, withId.status])
+      }
+
+      expect(statuses).to.deep.equal([[204, 204], [204, 204], [422, 422], [422, 422], [422, 422]])
+      expect(await stream.poll()).to.have.length(4)
     })
 
     it("recognize the repeat of a list with its own id, also if its caller can't read", async () => {

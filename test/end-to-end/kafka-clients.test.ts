@@ -192,7 +192,10 @@ describe('Kafka clients', function () {
 
   it('count offsets up within a batch, in which no segment ends', async function () {
     // a batch takes three frames, and a segment has space for eight
-    const stream = await (await cluster.connect()).createStream('batches', { content: 'bytes', segmentBytes: 256 * 1024 })
+    const stream = await (await cluster.connect()).createStream('batches', {
+      content: 'bytes',
+      segmentBytes: 256 * 1024
+    })
     const producer = new kafkajs.Kafka(kafkaJsOptions()).producer({})
     await producer.connect()
     const offsets: number[] = []

@@ -19,7 +19,9 @@ describe('names of streams', () => {
 
   it('are taken once when clients of different nodes create the same one concurrently', async () => {
     const clients = await Promise.all([0, 1, 2].map(async index => await cluster.connect([index])))
-    const results = await Promise.allSettled(clients.map(async client => await client.createStream('wanted', { content: 'bytes' })))
+    const results = await Promise.allSettled(
+      clients.map(async client => await client.createStream('wanted', { content: 'bytes' }))
+    )
 
     const made = results.flatMap(result => result.status === 'fulfilled' ? [result.value] : [])
     const refused = results.flatMap(result => result.status === 'rejected' ? [result.reason as Error] : [])

@@ -139,7 +139,10 @@ describe('the proofs that Kafka clients get', () => {
   })
 
   it('need the permission to read, and a request of their own', async () => {
-    const [secret, parted] = [await operator.createStream('secret', { content: 'bytes' }), await create('parted', { partitions: 2 })]
+    const [secret, parted] = [
+      await operator.createStream('secret', { content: 'bytes' }),
+      await create('parted', { partitions: 2 })
+    ]
     await secret.append('hidden')
     await parted.partitions[1]!.append({ value: 'second' })
 

@@ -32,11 +32,12 @@ describe('a quota', () => {
     expect((await alice.access.list()).map(({ quota }) => quota)).to.deep.equal([{ streams: 1 }])
     await alice.createStream('few.a', { content: 'bytes', ...small })
 
-    expect(await failureOf(alice.createStream('few.b', { content: 'bytes', ...small }))).to.be.instanceOf(QuotaError).that.includes({
-      what: 'streams',
-      limit: 1,
-      retryable: true
-    })
+    expect(await failureOf(alice.createStream('few.b', { content: 'bytes', ...small }))).to.be.instanceOf(QuotaError)
+      .that.includes({
+        what: 'streams',
+        limit: 1,
+        retryable: true
+      })
     await bob.createStream('bob.few', { content: 'bytes', ...small })
   })
 

@@ -351,7 +351,11 @@ describe('a reader that names its zone', () => {
         await stream.group('billing', { from: 'start' }).consume(count, { signal })
       },
       async 'a pipeline' (stream, signal) {
-        await stream.pipe(await operator.createStream('copies', { content: 'bytes' }), { name: 'copy', map: count, signal })
+        await stream.pipe(await operator.createStream('copies', { content: 'bytes' }), {
+          name: 'copy',
+          map: count,
+          signal
+        })
       }
     }
 

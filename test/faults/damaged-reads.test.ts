@@ -38,7 +38,11 @@ describe("a record that has changed on its master's disk", () => {
       kafkaPorts,
       onLog: ({ level, message }) => level === 'error' && errors.push(message)
     })
-    stream = await (await cluster.connect()).createStream('payments', { content: 'bytes', segmentBytes: 65_536, replication: nodes })
+    stream = await (await cluster.connect()).createStream('payments', {
+      content: 'bytes',
+      segmentBytes: 65_536,
+      replication: nodes
+    })
     for (const text of [WRITTEN, ...Array<string>(fillers).fill('x'.repeat(6000)), 'last']) {
       await stream.append(text, { ack: 'all' })
     }

@@ -30,10 +30,11 @@ describe('a full disk', () => {
   it('rejects a stream without space for it', async () => {
     const client = await cluster.connect()
 
-    expect(await failureOf(client.createStream('large', { content: 'bytes' }))).to.be.instanceOf(NoRoomError).that.includes({
-      neededBytes: 8 * 1024 * 1024,
-      availableBytes: 4 * SEGMENT_BYTES
-    })
+    expect(await failureOf(client.createStream('large', { content: 'bytes' }))).to.be.instanceOf(NoRoomError).that
+      .includes({
+        neededBytes: 8 * 1024 * 1024,
+        availableBytes: 4 * SEGMENT_BYTES
+      })
     await (await cluster.connect()).createStream('small', { content: 'bytes', segmentBytes: SEGMENT_BYTES })
   })
 
@@ -92,7 +93,11 @@ describe('disks of different small sizes', () => {
       roomBytes: index => CATALOG_SEGMENT_BYTES + segments[index]! * SEGMENT_BYTES,
       trimDelayMs: 3_600_000
     })
-    stream = await (await cluster.operator()).createStream('growing', { content: 'bytes', segmentBytes: SEGMENT_BYTES, replication: 1 })
+    stream = await (await cluster.operator()).createStream('growing', {
+      content: 'bytes',
+      segmentBytes: SEGMENT_BYTES,
+      replication: 1
+    })
   })
   after(async () => {
     await cluster.stop()
@@ -199,7 +204,12 @@ describe('a node with just enough room for the retention', () => {
   for (const compression of ['none', 'zstd'] as const) {
     it(`keeps accepting writes with the compression ${compression}`, async () => {
       const client = await cluster.connect(undefined, { deadlineMs: patienceMs(10_000) })
-      const stream = await client.createStream('orders', { content: 'bytes', segmentBytes, compression, retention: { segments: 1 } })
+      const stream = await client.createStream('orders', {
+        content: 'bytes',
+        segmentBytes,
+        compression,
+        retention: { segments: 1 }
+      })
       for (let index = 0; index < 200; index++) {
         // hex digits shrink to half their size
         await stream.append(randomBytes(30_000).toString('hex'))

@@ -84,7 +84,8 @@ async function touchedByActions (count: number): Promise<Map<string, Touched>> {
   try {
     const client = await cluster.operator()
     const stream = await client.createStream('full', {
-      content: 'bytes', segmentBytes: SEGMENT_BYTES,
+      content: 'bytes',
+      segmentBytes: SEGMENT_BYTES,
       compression: 'zstd',
       erasable: true
     })

@@ -61,7 +61,8 @@ describe('a cluster that grows and shrinks', () => {
   const onlyAt = async (node: Node): Promise<Stream> =>
     await eventually('a stream is on that node alone', async () => {
       const stream = await operator.createStream(`only-${Math.random()}`, {
-        content: 'bytes', replication: 1,
+        content: 'bytes',
+        replication: 1,
         segmentBytes: SEGMENT_BYTES
       })
       return (await stream.info()).segments[0]!.shards[0]!.peerId === node.peerId ? stream : undefined
@@ -85,7 +86,11 @@ describe('a cluster that grows and shrinks', () => {
   })
 
   it('admits nodes by a ticket, and copies segments with too few copies to them', async () => {
-    const stream = await operator.createStream('orders', { content: 'bytes', replication: 3, segmentBytes: SEGMENT_BYTES })
+    const stream = await operator.createStream('orders', {
+      content: 'bytes',
+      replication: 3,
+      segmentBytes: SEGMENT_BYTES
+    })
     for (let number = 0; number < 100; number++) {
       await stream.append(Buffer.alloc(1000, number))
     }

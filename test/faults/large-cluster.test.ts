@@ -60,7 +60,11 @@ describe('a cluster of 16 nodes without gossip', () => {
     const streams = new Map<string, Stream>()
     for (let number = 0; streams.size < NODES - 1; number++) {
       expect(number, `the streams that were created, with masters on ${streams.size} nodes`).to.be.below(STREAMS_MAX)
-      const stream = await client.createStream(`single-${number}`, { content: 'bytes', replication: 1, segmentBytes: 64 * 1024 })
+      const stream = await client.createStream(`single-${number}`, {
+        content: 'bytes',
+        replication: 1,
+        segmentBytes: 64 * 1024
+      })
       await stream.append(stream.name)
       streams.set((await stream.info()).master!.peerId, stream)
       streams.delete(asked.peerId)

@@ -98,7 +98,11 @@ describe('a node that lies', () => {
   })
 
   async function write (replication: number, state: 'open' | 'sealed' = 'open'): Promise<Written> {
-    const stream = await owner.createStream(`pay-${names++}`, { content: 'bytes', replication, segmentBytes: 64 * 1024 })
+    const stream = await owner.createStream(`pay-${names++}`, {
+      content: 'bytes',
+      replication,
+      segmentBytes: 64 * 1024
+    })
     const acks: AppendResult[] = []
     for (let index = 0; index < TEXTS.length; index += 2) {
       acks.push(
@@ -369,7 +373,10 @@ describe('a node that lies', () => {
       expect((await connect(liar!, lies).client.openStream(stream.name)).id).to.equal(stream.id)
       expect(await failureOf(connect(liar!, lies).client.openStream('unknown'))).to.be.instanceOf(StreamNotFoundError)
       const name = `created-${names++}`
-      const created = await connect(liar!, lies).client.createStream(name, { content: 'bytes', segmentBytes: 64 * 1024 })
+      const created = await connect(liar!, lies).client.createStream(name, {
+        content: 'bytes',
+        segmentBytes: 64 * 1024
+      })
       expect(created.id).to.equal((await owner.openStream(name)).id)
     }
   })

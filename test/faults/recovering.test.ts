@@ -55,7 +55,8 @@ describe('a stream that has permanently lost its majority', () => {
   async function write (title: string, replication: number, count: number): Promise<void> {
     const stream = await eventually('a stream on the nodes that will be lost', async () => {
       const stream = await operator.createStream(`orders-${Math.random()}`, {
-        content: 'bytes', replication,
+        content: 'bytes',
+        replication,
         segmentBytes: SEGMENT_BYTES
       })
       const nodes = (await stream.info()).segments[0]!.shards.map(({ peerId }) => cluster.indexOf(peerId))
@@ -117,7 +118,12 @@ describe('a stream that has permanently lost its majority', () => {
       await write(title, 3, 3)
     }
     await write('gone', 2, 3)
-    parcels = await operator.createStream('parcels', { content: 'bytes', replication: 1, segmentBytes: SEGMENT_BYTES, partitions: 10 })
+    parcels = await operator.createStream('parcels', {
+      content: 'bytes',
+      replication: 1,
+      segmentBytes: SEGMENT_BYTES,
+      partitions: 10
+    })
     await Promise.all(parcels.partitions.map(async partition => partition.append('before')))
     const nodes = (await parcels.info()).partitions.map(({ segments }) =>
       cluster.indexOf(segments[0]!.shards[0]!.peerId)

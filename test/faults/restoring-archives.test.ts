@@ -272,7 +272,10 @@ describe('a cluster with transactions, which changes after its backup', () => {
     await client.cluster.archive.enable()
     const bank = await Bank.create(client)
     const grown = await client.createStream('grown', { content: 'records', partitions: 2 })
-    const [input, mixed] = [await client.createStream('input', { content: 'bytes' }), await client.createStream('mixed', { content: 'bytes', erasable: true })]
+    const [input, mixed] = [
+      await client.createStream('input', { content: 'bytes' }),
+      await client.createStream('mixed', { content: 'bytes', erasable: true })
+    ]
     const { token } = await mixed.append('erased later')
     const brisk = await client.createStream('brisk', { content: 'bytes' })
     await client.cluster.archive.configureStream(brisk.id, { archive: false })

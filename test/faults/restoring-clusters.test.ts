@@ -55,7 +55,9 @@ describe('a restore of a whole cluster', () => {
 
   it('keeps every block of long, trimmed, locked and empty streams, with a proof that needs no recovery', async () => {
     const streams = await Promise.all(
-      ['empty', 'locked', 'long', 'trimmed'].map(async name => await client.createStream(name, { content: 'bytes', ...SETTINGS }))
+      ['empty', 'locked', 'long', 'trimmed'].map(async name =>
+        await client.createStream(name, { content: 'bytes', ...SETTINGS })
+      )
     )
     const [, locked, , trimmed] = streams as [Stream, Stream, Stream, Stream]
     await Promise.all(streams.slice(1).map(async stream => await write(stream, 35)))

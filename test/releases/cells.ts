@@ -22,7 +22,11 @@ export interface CellContents {
 export async function createCells (dir: string): Promise<void> {
   const [machine] = await CellMachine.create(dir, 1)
   await whileRunning(dir, machine!, async client => {
-    const stream = await client.createStream('spread', { partitions: PARTITIONS, segmentBytes: 64 * 1024 })
+    const stream = await client.createStream('spread', {
+      content: 'bytes',
+      partitions: PARTITIONS,
+      segmentBytes: 64 * 1024
+    })
     for (const partition of stream.partitions) {
       await partition.append('one record')
     }

@@ -56,7 +56,8 @@ async function measureAppends (
   { cluster, client, appends }: SizeMeasurement
 ): Promise<Pick<SizeFigures, 'plainMs' | 'zstdMs' | 'zstdToPlain'>> {
   const plain = await openIfThere(client, 'plain') ?? await client.createStream('plain', { content: 'bytes' })
-  const zstd = await openIfThere(client, 'zstd') ?? await client.createStream('zstd', { content: 'bytes', compression: 'zstd' })
+  const zstd = await openIfThere(client, 'zstd') ??
+    await client.createStream('zstd', { content: 'bytes', compression: 'zstd' })
   const msOf = async (stream: Stream, count: number): Promise<number> =>
     await cpuMsOfEach(cluster, count, async () => await stream.append(EVENT))
   await cluster.untilCalm()

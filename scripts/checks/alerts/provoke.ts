@@ -127,7 +127,11 @@ export async function provokeLosses (): Promise<void> {
 
     await using client = await nodes.connect()
     await client.createStream('whole', { content: 'bytes', replication: 3, segmentBytes: SEGMENT_BYTES })
-    const single = await client.createStream('single', { content: 'bytes', replication: 1, segmentBytes: SEGMENT_BYTES })
+    const single = await client.createStream('single', {
+      content: 'bytes',
+      replication: 1,
+      segmentBytes: SEGMENT_BYTES
+    })
     await fillSegment(single)
     const holder = await flipBit(nodes, single.id)
     await client.scrub()
@@ -176,7 +180,11 @@ export async function provokeFork (): Promise<void> {
   try {
     await nodes.start([0, 1, 2])
     await nodes.write(async client => {
-      const stream = await client.createStream('forked', { content: 'bytes', replication: 3, segmentBytes: SEGMENT_BYTES })
+      const stream = await client.createStream('forked', {
+        content: 'bytes',
+        replication: 3,
+        segmentBytes: SEGMENT_BYTES
+      })
       await stream.append('the same for all')
     })
     await nodes.stop([0, 1, 2])

@@ -141,7 +141,8 @@ async function withClient (
     // every second stream is packed
     STREAMS.map(async ({ name, replication }, index) =>
       await client.createStream(name, {
-        content: 'bytes', replication,
+        content: 'bytes',
+        replication,
         segmentBytes: SEGMENT_BYTES,
         compression: index % 2 === 1 ? 'zstd' : undefined
       })

@@ -70,7 +70,12 @@ export async function underLoad (
   for (const { name } of STREAMS) {
     const compression = name === 'events' ? 'zstd' : undefined
     streams.push(
-      await operator.createStream(name, { content: 'bytes', replication: REPLICATION, segmentBytes: SEGMENT_BYTES, compression })
+      await operator.createStream(name, {
+        content: 'bytes',
+        replication: REPLICATION,
+        segmentBytes: SEGMENT_BYTES,
+        compression
+      })
     )
   }
   const file = join(folder, 'acknowledged.log')

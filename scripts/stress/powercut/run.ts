@@ -126,7 +126,8 @@ async function withClient (
   const streams = await Promise.all(
     loaded.map(async ({ name, hasLargeLines = false, isPacked = false }) =>
       await client.createStream(name, {
-        content: 'bytes', replication: NODES,
+        content: 'bytes',
+        replication: NODES,
         segmentBytes: hasLargeLines ? LARGE_SEGMENT_BYTES : SEGMENT_BYTES,
         compression: isPacked ? 'zstd' : undefined
       })

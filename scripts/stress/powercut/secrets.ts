@@ -47,7 +47,9 @@ export class Secrets {
   }
 
   static async create (client: Client, replication: number): Promise<Secrets> {
-    return new Secrets(await client.createStream('secrets', { content: 'bytes', replication, segmentBytes: SEGMENT_BYTES }))
+    return new Secrets(
+      await client.createStream('secrets', { content: 'bytes', replication, segmentBytes: SEGMENT_BYTES })
+    )
   }
 
   /** Appends some records, and returns the one to erase. */

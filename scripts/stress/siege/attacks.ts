@@ -268,7 +268,10 @@ export const ATTACKS: Readonly<Record<string, Attack>> = {
 
   'streams that take all room': async scene =>
     await asClient(scene, 4, async client => {
-      await client.createStream(`greedy.${randomBytes(8).toString('hex')}`, { content: 'bytes', segmentBytes: SEGMENT_BYTES_MAX })
+      await client.createStream(`greedy.${randomBytes(8).toString('hex')}`, {
+        content: 'bytes',
+        segmentBytes: SEGMENT_BYTES_MAX
+      })
     }),
 
   "a lock on the writer's stream": async scene =>
@@ -279,7 +282,8 @@ export const ATTACKS: Readonly<Record<string, Attack>> = {
   'more small streams than the quota allows': async scene =>
     await asClient(scene, 8, async client => {
       await client.createStream(`${GUESTS}${randomBytes(8).toString('hex')}`, {
-        content: 'bytes', segmentBytes: SEGMENT_BYTES_MIN,
+        content: 'bytes',
+        segmentBytes: SEGMENT_BYTES_MIN,
         frameBytesMax: 4096
       })
     }),
@@ -335,7 +339,8 @@ export const ATTACKS: Readonly<Record<string, Attack>> = {
     let made: Promise<Stream> | undefined
     return await asClient(scene, 4, async client => {
       made ??= client.createStream(`${GROUPED}${randomBytes(8).toString('hex')}`, {
-        content: 'bytes', segmentBytes: SEGMENT_BYTES_MIN,
+        content: 'bytes',
+        segmentBytes: SEGMENT_BYTES_MIN,
         frameBytesMax: 4096
       })
       await (await made).group(randomBytes(8).toString('hex')).create()

@@ -94,7 +94,11 @@ async function siege (testnet: Testnet): Promise<string[]> {
     peers: testnet.peers,
     privateKey: await loadKey(join(options.folder, 'testnet', OPERATOR_KEY_FILE))
   })
-  const stream = await client.createStream('written', { content: 'bytes', writers: [client.peerId], admins: [client.peerId] })
+  const stream = await client.createStream('written', {
+    content: 'bytes',
+    writers: [client.peerId],
+    admins: [client.peerId]
+  })
   const open = await client.createStream('open', { content: 'bytes', writers: ['*'], segmentBytes: 4 * MIB })
   const group = await groupOf(client, 'jobs', CREDIT_MAX)
   const readGroup = await groupOf(client, 'read-jobs', 1_000)

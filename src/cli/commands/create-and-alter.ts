@@ -75,8 +75,8 @@ export const alterCommand = defineCommand('alter <stream>', "change a stream's s
         describe: 'add partitions without confirmation, which is only requested on a terminal'
       })
       .options(ARCHIVE_FLAGS),
-  run: ({ stream: name, yes, archiving, archiveAfter, keepLocal, ...flags }) =>
-    async ({ client, terminal, output }) => {
+  run:
+    ({ stream: name, yes, archiving, archiveAfter, keepLocal, ...flags }) => async ({ client, terminal, output }) => {
       const signal = terminal.interrupt
       const stream = await client.openStream(name, { signal })
       const change = await withPeerIds(settingsIn(flags, stream.settings.compact), { client, terminal, output })

@@ -131,9 +131,7 @@ export const command = defineCommand('stream', 'create, list, alter, trim, erase
           `removed ${stream.name}${
             graceMs === 0
               ? ''
-              : `. To undo that within ${
-                formatExactDuration(graceMs)
-              }: catenary stream undelete ${stream.name}`
+              : `. To undo that within ${formatExactDuration(graceMs)}: catenary stream undelete ${stream.name}`
           }`
         ])
       }

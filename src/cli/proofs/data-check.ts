@@ -5,7 +5,12 @@ import { BlockInput } from '../input/input.js'
 import type { ProvenBlock } from '../../chain/index.js'
 import type { InputOptions, Source } from '../input/input.js'
 
-const WAYS = [{ binary: false, crlf: false }, { binary: false, crlf: true }, { binary: true, crlf: false }] as const
+const WAYS = [
+  { binary: false, crlf: false, encoded: false },
+  { binary: false, crlf: true, encoded: false },
+  { binary: true, crlf: false, encoded: false },
+  { binary: true, crlf: false, encoded: true }
+] as const
 
 export class DataCheck {
   readonly #ways: readonly Way[]
@@ -22,12 +27,12 @@ export class DataCheck {
     interrupt: AbortSignal
   ) {
     this.#paths = paths
-    this.#ways = WAYS.flatMap(way => [false, true].map(ofFirstWriter => {
+    this.#ways = WAYS.flatMap(({ encoded, ...way }) => [false, true].map(ofFirstWriter => {
       return new Way(
         new BlockInput(sources, { ...way, skip, blockBytesMax: LARGE_BLOCK_BYTES_MAX, interrupt }),
         way,
         ofFirstWriter,
-        way.binary ? data => data : toBlock
+        encoded ? data => data : toBlock
       )
     }))
   }
@@ -55,10 +60,10 @@ export class DataCheck {
     return this.#ways.reduce((best, way) => way.matched > best.matched ? way : best).misfit
   }
 
-  /** A library may append a whole file as a block. */
+  /** A library may append a whole file as a record's value. */
   async #isOneBlock (): Promise<boolean> {
     const [path, ...others] = this.#paths
-    const { data } = this.#first ?? {}
+    const data = this.#first?.bytes()
 
     return path != null && others.length === 0 && this.#count === 1 && data != null &&
       bytesEqual(await readFile(path), data)

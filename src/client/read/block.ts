@@ -1,4 +1,12 @@
-import { authorOf, BlockKind, decodeDescriptor, erasedRanges, FrameBlock, hashToId, valueOfRecord } from '../../chain/index.js'
+import {
+  authorOf,
+  BlockKind,
+  decodeDescriptor,
+  erasedRanges,
+  FrameBlock,
+  hashToId,
+  valueOfRecord
+} from '../../chain/index.js'
 import {
   appendableRecordOf,
   jsonOfValue,

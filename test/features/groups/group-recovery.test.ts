@@ -31,7 +31,7 @@ describe('a group after a recovery', () => {
     world = await setup()
     const { client, stream } = world
     await appendNumbers(stream, 0, 5)
-    own = await client.createStream('group')
+    own = await client.createStream('group', { content: 'bytes' })
     const settings = {
       source: stream.id,
       order: 'any',

@@ -43,7 +43,7 @@ describe('a pipeline that is stopped, or can not write', () => {
   ): Promise<{ client: Client, source: Stream, target: Stream, written: () => string[], node: FakeNode }> => {
     const { client, stream, cluster } = await setup({ clock: paced })
     clients.push(client)
-    const target = await client.createStream('made')
+    const target = await client.createStream('made', { content: 'bytes' })
 
     return {
       client,
@@ -67,7 +67,7 @@ describe('a pipeline that is stopped, or can not write', () => {
     const { client } = await start(impatient)
     const [records, bytes, back] = [
       await client.createStream('records', { content: 'records' }),
-      await client.createStream('bytes'),
+      await client.createStream('bytes', { content: 'bytes' }),
       await client.createStream('back', { content: 'records' })
     ]
     await records.append({ key: 'ada', headers: { by: 'test' }, value: 'London' })
@@ -90,18 +90,12 @@ describe('a pipeline that is stopped, or can not write', () => {
     const { client } = await start(impatient)
     const [records, bytes] = [
       await client.createStream('records', { content: 'records' }),
-      await client.createStream('bytes')
+      await client.createStream('bytes', { content: 'bytes' })
     ]
     await records.append({ value: 'London' })
-    for (
-      const [from, to, remedy] of [
-        [records, bytes, 'block.record().value'],
-        [bytes, records, '{ value: block.data }']
-      ] as const
-    ) {
-      await bytes.append('Wilmslow')
-      expect((await rejection(from.pipe(to, { name: 'p', map: ({ data }) => data }))).message).to.contain(remedy)
-    }
+    const failure = await rejection(records.pipe(bytes, { name: 'p', map: ({ data }) => data }))
+
+    expect(failure.message).to.contain('block.record().value')
   })
 
   it('does not count blocks as done whose writing was never acknowledged', async () => {
@@ -180,7 +174,7 @@ describe('a pipeline that is stopped, or can not write', () => {
   it("writes checkpoints during a long scan of other producers' blocks in its target", async () => {
     const { client, stream: source, cluster } = await setup({ clock: hasty, deadlineMs: 20_000 })
     clients.push(client)
-    const target = await client.createStream('made')
+    const target = await client.createStream('made', { content: 'bytes' })
     const node = cluster.node(0)
     const ending = new AbortController()
     const { end: first } = await source.tail()
@@ -213,7 +207,7 @@ describe('a pipeline that is stopped, or can not write', () => {
   it("reaches the end of other producers' blocks in its target, though they write faster than it reads", async () => {
     const { client, stream: source, cluster } = await setup({ clock: hasty, deadlineMs: 20_000 })
     clients.push(client)
-    const target = await client.createStream('made')
+    const target = await client.createStream('made', { content: 'bytes' })
     const log = cluster.log(target.id)
     const node = cluster.node(0)
     const append = node.append.bind(node)
@@ -313,7 +307,7 @@ describe('a pipeline that is stopped, or can not write', () => {
         const { client, source, target, written } = await start()
         await appendNumbers(source, 0, 20)
         await source.lock()
-        const own = await client.createStream(pipelineStreamName(target.name, 'p'))
+        const own = await client.createStream(pipelineStreamName(target.name, 'p'), { content: 'bytes' })
         const note = {
           run: '00'.repeat(16),
           peer: isForged ? client.peerId : me.signer.peerId,

@@ -22,7 +22,9 @@ describe('nodes with an archive', () => {
     cluster = new ArchivingCluster(1, { nodes })
     prepare()
     await cluster.pass(1_500)
-    orders = await cluster.until(cluster.operator.createStream('orders', { content: 'bytes', segmentBytes: SEGMENT_BYTES }))
+    orders = await cluster.until(
+      cluster.operator.createStream('orders', { content: 'bytes', segmentBytes: SEGMENT_BYTES })
+    )
     ;[texts, heights] = [[], []]
   }
   const enable = async (keepLocalMs = 0, takeOver = false): Promise<unknown> =>
@@ -101,7 +103,9 @@ describe('nodes with an archive', () => {
 
   it("tie a partition to its stream's id, also if other nodes have it", async () => {
     await start()
-    const wide = await cluster.until(cluster.operator.createStream('wide', { content: 'bytes', partitions: 3, replication: 1 }))
+    const wide = await cluster.until(
+      cluster.operator.createStream('wide', { content: 'bytes', partitions: 3, replication: 1 })
+    )
     await cluster.until(wide.append('far', { partition: 2 }))
     const proof = await cluster.until(wide.partitions[2]!.prove({ height: 0 }))
 

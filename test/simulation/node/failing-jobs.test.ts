@@ -82,7 +82,9 @@ describe('jobs that fail', () => {
   }
 
   it('are copied without their data if no stream accepts the copy, and with the start of a long reason', async () => {
-    const stream = await cluster.until(cluster.operator.createStream('jobs', { content: 'bytes', blockBytesMax: LARGE_BLOCK_BYTES_MAX }))
+    const stream = await cluster.until(
+      cluster.operator.createStream('jobs', { content: 'bytes', blockBytesMax: LARGE_BLOCK_BYTES_MAX })
+    )
     const { token } = await cluster.until(stream.append(new Uint8Array(LARGE_BLOCK_BYTES_MAX)))
     const [copy] = await rejectAll(stream, 'x'.repeat(201))
     const { value, headers } = copy!.record()

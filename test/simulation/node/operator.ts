@@ -248,12 +248,14 @@ export class SimOperator {
     const isGivenUp = (): boolean => this.#isStopping
     const stream = await this.#until(
       async () =>
-        await this.#client.createStream(name, { content: 'bytes', segmentBytes: 64 * 1024 }).catch(async (err: unknown) => {
-          if (err instanceof StreamExistsError) {
-            return await this.#client.openStream(name) // the answer was lost
+        await this.#client.createStream(name, { content: 'bytes', segmentBytes: 64 * 1024 }).catch(
+          async (err: unknown) => {
+            if (err instanceof StreamExistsError) {
+              return await this.#client.openStream(name) // the answer was lost
+            }
+            throw err
           }
-          throw err
-        }),
+        ),
       isGivenUp
     )
     const token = stream == null

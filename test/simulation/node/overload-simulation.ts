@@ -46,7 +46,9 @@ export class OverloadSimulation extends CalmCluster {
 
   async #run (): Promise<void> {
     await this.pass(1_500)
-    const { partitions } = await this.until(this.operator.createStream('orders', { content: 'bytes', partitions: PARTITIONS }))
+    const { partitions } = await this.until(
+      this.operator.createStream('orders', { content: 'bytes', partitions: PARTITIONS })
+    )
     await this.until(Promise.all(partitions.map(async partition => await partition.append('first'))))
     const limits = this.lives.map(({ process }) => {
       const cores = CORES_MIN + (CORES_MAX - CORES_MIN) * random(this.random)

@@ -18,7 +18,11 @@ describe('a writer during a planned change', () => {
     cluster = new CalmCluster(1, 4)
     await cluster.pass(1_500)
     stream = await cluster.until(
-      cluster.client(peerIdOf(100)).createStream('orders', { content: 'bytes', replication: 3, segmentBytes: 64 * 1024 })
+      cluster.client(peerIdOf(100)).createStream('orders', {
+        content: 'bytes',
+        replication: 3,
+        segmentBytes: 64 * 1024
+      })
     )
     await cluster.pass(300)
     cluster.write(stream)
@@ -72,7 +76,9 @@ describe('a writer during a planned change', () => {
   it('shares its pause with no other stream of its master: they leave a drained node one at a time', async () => {
     const client = cluster.client(peerIdOf(101))
     for (let index = 0; index < 12; index++) {
-      await cluster.until(client.createStream(`other-${index}`, { content: 'bytes', replication: 3, segmentBytes: 1024 * 1024 }))
+      await cluster.until(
+        client.createStream(`other-${index}`, { content: 'bytes', replication: 3, segmentBytes: 1024 * 1024 })
+      )
     }
     const drained = follower()
     const ownersAt = (machine: Machine): SegmentOwner[] => [...machine.life!.core!.owners]
@@ -138,7 +144,11 @@ describe('a writer during a planned change', () => {
 
   it('waits once for a node that leaves, though another one replaces it only seconds later', async () => {
     const ledger = await cluster.until(
-      cluster.client(peerIdOf(101)).createStream('ledger', { content: 'bytes', replication: 3, segmentBytes: 1024 * 1024 })
+      cluster.client(peerIdOf(101)).createStream('ledger', {
+        content: 'bytes',
+        replication: 3,
+        segmentBytes: 1024 * 1024
+      })
     )
     await cluster.pass(500)
     const [{ shards, number }] = (await cluster.until(ledger.info())).segments.slice(-1) as [SegmentInfo]

@@ -29,7 +29,9 @@ describe('a recovery on simulated nodes', () => {
   beforeEach(async () => {
     cluster = new CalmCluster(1, 5, { catalogReplication: 5 })
     await cluster.pass(3_000)
-    stream = await cluster.until(cluster.operator.createStream('orders', { content: 'bytes', replication: 2, segmentBytes: 64 * 1024 }))
+    stream = await cluster.until(
+      cluster.operator.createStream('orders', { content: 'bytes', replication: 2, segmentBytes: 64 * 1024 })
+    )
     const { shards } = (await cluster.until(stream.info())).segments[0]!
     doomed = shards.map(shard => cluster.machines.find(({ peerId }) => peerId === shard.peerId)!)
   })

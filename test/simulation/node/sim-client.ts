@@ -111,7 +111,8 @@ export class SimClient {
     while (true) {
       try {
         return await this.client.createStream(name, {
-          content: 'bytes', replication: 3,
+          content: 'bytes',
+          replication: 3,
           segmentBytes: 64 * 1024,
           durability,
           ...(this.#world.profile.trims ? { retention: KEPT } : {})

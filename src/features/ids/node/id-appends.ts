@@ -125,7 +125,9 @@ export class IdAppends implements IdRules {
   /** @throws {RepeatedIdsError} if the stream, or an earlier record of the frame, has one of the ids */
   async #refuseRepeats (index: IdIndex, request: AppendRequest, ids: readonly NewId[]): Promise<void> {
     const stored = await this.#storedRepeats(index, request, ids)
-    const repeats = stored.length > 0 ? stored : repeatsAmong(ids, contentsFor(request, index.settings), REPEATED_IDS_MAX)
+    const repeats = stored.length > 0
+      ? stored
+      : repeatsAmong(ids, contentsFor(request, index.settings), REPEATED_IDS_MAX)
     if (repeats.length > 0) {
       this.#repeated.add(Math.min(repeats.length, REPEATED_IDS_MAX))
       throw repeatedIdsError(repeats.slice(0, REPEATED_IDS_MAX))

@@ -240,7 +240,8 @@ export class IdBatches {
 }
 
 function conflictOf ({ index }: BatchRecord): RecordError {
-  const problem = 'has the id of an earlier record with another key, value or indexed header. Give each record an id of its own'
+  const problem =
+    'has the id of an earlier record with another key, value or indexed header. Give each record an id of its own'
 
   return new RecordError(KAFKA.invalidRecord, index, problem)
 }

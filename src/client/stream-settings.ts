@@ -422,11 +422,11 @@ export function resolveSettings (
   } = STREAM_SETTINGS.of(
     settings
   )
+  streamName.check(name, 'createStream: name')
   const holdsData = kindOf(name).holds === 'data'
   // Internal streams have formats of their own.
   const content = holdsData ? resolved.content : settings.content ?? 'bytes'
   const compact = compacting === false ? undefined : resolveCompact(compacting)
-  streamName.check(name, 'createStream: name')
   const obstacle = (partitions > 1 ? whyNotPartitions(name, partitions) : undefined) ??
     whyNotIndexedHeaders({ indexedHeaders, keyIndex, compact }) ??
     whyNotCompact({ name, content, keyIndex, compact, partitions }) ??

@@ -151,6 +151,7 @@ describe('a client', () => {
 
       expect(error).to.be.instanceOf(SettingsMismatchError).with.deep.property('differences', [
         'partitions is 1, not 4',
+        'content is bytes, not records',
         'retention is unlimited, not { ageMs: 5 }',
         'readers is [], not [*]'
       ])

@@ -122,7 +122,7 @@ const calls: ReadonlyArray<
   { name: 'lock', call: async (stream, _, options) => stream.lock(options), wrong: { signal: SIGNALS } },
   {
     name: 'createStream',
-    call: async (_, client, options) => client.createStream('other', { content: 'bytes' }, options),
+    call: async (_, client, options) => client.createStream('other', {}, options),
     wrong: { signal: SIGNALS }
   },
   {
@@ -232,7 +232,7 @@ describe('every call of a client', () => {
     expect(await message(() => all.stream.writer({ lastSequence: 5 }))).to.equal(
       'writer: lastSequence is 5, and name is missing: give the one under which that was written'
     )
-    expect(await message(() => all.client.createStream('with space', { content: 'bytes' }))).to.equal(
+    expect(await message(() => all.client.createStream('with space'))).to.equal(
       'createStream: name is "with space", not 1 to 255 printable ASCII characters without spaces'
     )
     expect(await message(() => new Client(new FakeConnector(all.cluster), { peers: ['localhost'] }))).to.match(
@@ -246,9 +246,7 @@ describe('every call of a client', () => {
   it('rejects invalid streams, tokens, times and sizes', async () => {
     for (const wrong of [undefined, 7, {}, null, '']) {
       expect(await refusal(() => all.client.openStream(wrong as never))).to.be.instanceOf(InvalidArgumentError)
-      expect(await refusal(() => all.client.createStream(wrong as never, { content: 'bytes' }))).to.be.instanceOf(
-        InvalidArgumentError
-      )
+      expect(await refusal(() => all.client.createStream(wrong as never))).to.be.instanceOf(InvalidArgumentError)
       expect(await refusal(() => all.stream.fetch(wrong as never))).to.be.instanceOf(InvalidTokenError)
       expect(await refusal(() => all.client.fetch(wrong as never))).to.be.instanceOf(InvalidTokenError)
     }

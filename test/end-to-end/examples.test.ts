@@ -112,11 +112,7 @@ describe('examples', () => {
     const errors = Promise.all(parts.map(async ({ stderr }) => await text(stderr)))
     const client = await cluster.connect()
     const valuesOf = async (name: string): Promise<unknown[]> => {
-      const stream = await client.createStream(
-        name,
-        { content: name === 'orders.dead' ? 'records' : 'bytes' },
-        { ifExists: 'open' }
-      )
+      const stream = await client.createStream(name, {}, { ifExists: 'open' })
       return (await stream.poll({ fresh: true })).map(block => block.json())
     }
     try {

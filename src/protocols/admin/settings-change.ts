@@ -2,14 +2,12 @@ import { areSameSettings } from '../../chain/index.js'
 import type { AdminChange, Descriptor, Settings } from '../../chain/index.js'
 import type { SettingsChange } from './service.js'
 
-/** The kind of change to which each setting belongs. Setting the durability to `interval` is a kind of its own. */
-const CHANGE_OF_SETTING: Record<keyof SettingsChange, AdminChange> = {
+/**
+ * The settings whose change affects which data is kept, or who has access. Any other change is of the kind `tuning`,
+ * except that setting the durability to `interval` is a kind of its own.
+ */
+const CHANGE_OF_SETTING: Partial<Record<keyof SettingsChange, AdminChange>> = {
   replication: 'replication',
-  segmentBytes: 'tuning',
-  frameBytesMax: 'tuning',
-  blockBytesMax: 'tuning',
-  compression: 'tuning',
-  durability: 'tuning',
   retention: 'retention',
   erasable: 'erasure',
   keyIndex: 'compaction',
@@ -25,7 +23,11 @@ const CHANGE_OF_SETTING: Record<keyof SettingsChange, AdminChange> = {
 export function adminChangesOf (change: SettingsChange): AdminChange[] {
   return Object.entries(change)
     .filter(([, value]) => value !== undefined)
-    .map(([setting, value]) => value === 'interval' ? 'interval' : CHANGE_OF_SETTING[setting as keyof SettingsChange])
+    .map(([setting, value]) => changeOfSetting(setting as keyof SettingsChange, value))
+}
+
+function changeOfSetting (setting: keyof SettingsChange, value: unknown): AdminChange {
+  return setting === 'durability' && value === 'interval' ? 'interval' : CHANGE_OF_SETTING[setting] ?? 'tuning'
 }
 
 /** Returns the settings after a change, without checking them. */

@@ -31,9 +31,9 @@ export interface SettingDeclaration<T> {
   /** true if the setting has a row even if the stream's descriptors don't have it */
   readonly isAlwaysShown?: boolean
   /** Formats a value for a row. By default, a switch is yes or no, and the items of a list are separated by commas. */
-  format?(value: T, settings: Settings): string
+  format?(this: void, value: T, settings: Settings): string
   /** Returns the values that `ifExists` compares, by their paths in `StreamSettings`, if not the stored value. */
-  compared?(settings: Settings): Record<string, unknown>
+  compared?(this: void, settings: Settings): Record<string, unknown>
 }
 
 type ValueKind<T> = Pick<SettingDeclaration<T>, 'validator' | 'takes' | 'absent' | 'format'>

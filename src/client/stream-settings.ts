@@ -25,7 +25,7 @@ import {
   whyNotPartitions
 } from '../chain/index.js'
 import { InvalidArgumentError } from '../base/errors.js'
-import { custom, flag, group, listOf, Options, whole } from '../base/options.js'
+import { custom, group, listOf, Options, whole } from '../base/options.js'
 import { FIXED_SETTINGS } from '../protocols/admin/field-types.js'
 import { formatCompact, formatRetention } from './format-settings.js'
 import { choiceValue, durationValue, numberValue, peersValue, sizeValue, switchValue } from './setting-declaration.js'

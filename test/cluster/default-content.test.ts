@@ -7,7 +7,9 @@ import type { Client, Stream } from '../../src/api/surface.js'
 
 /** These bytes are a valid record too, and must stay a value. */
 const LIKE_A_RECORD = Uint8Array.from(encodeRecord({ key: Uint8Array.of(7), headers: [], value: Uint8Array.of(8) }))
-const VALUES = ['text', '', json({ id: 7 }), Uint8Array.of(0xff, 0), LIKE_A_RECORD]
+/** These are just within and just beyond the memory that a writer reuses. */
+const LONG = ['x'.repeat(1021), 'x'.repeat(1022), 'ä'.repeat(511), new Uint8Array(1021).fill(1), new Uint8Array(1022)]
+const VALUES = ['text', '', json({ id: 7 }), Uint8Array.of(0xff, 0), LIKE_A_RECORD, ...LONG]
 const EXPECTED = VALUES.map(value => ({ key: undefined, headers: [], value: [...Buffer.from(value)] }))
 
 async function recordsIn (stream: Stream): Promise<unknown[]> {
@@ -31,6 +33,10 @@ describe('a new stream', () => {
 
   const WAYS: Record<string, (stream: Stream) => Promise<unknown>> = {
     append: async stream => await Promise.all(VALUES.map(async value => await stream.append(value))),
+    'mix of appends': async stream =>
+      await Promise.all(
+        VALUES.map(async (value, index) => index % 3 === 1 ? await stream.append([value]) : await stream.append(value))
+      ),
     list: async stream => await stream.append(VALUES),
     writer: async stream => await stream.writer().sink(VALUES),
     transaction: async stream => await client.transaction(tx => VALUES.forEach(value => tx.append(stream, value))),
@@ -42,8 +48,8 @@ describe('a new stream', () => {
     }
   }
   for (const [way, write] of Object.entries(WAYS)) {
-    it(`stores text and bytes from a ${way} as records with only a value`, async () => {
-      const stream = await client.createStream(way)
+    it(`stores text and bytes as records with only a value: ${way}`, async () => {
+      const stream = await client.createStream(way.replaceAll(' ', '-'))
       await write(stream)
 
       expect(await recordsIn(stream)).to.deep.equal(EXPECTED)

@@ -10,8 +10,8 @@ import { sha256 } from '../platform/sha256.js'
 /** bits of the attributes */
 const NO_VALUE = 1
 const HAS_TIME = 2
-/** the bytes before the value in a record that has only a value: the attributes, no key, and no headers */
-const VALUE_AT = 3
+/** the bytes before the value in a record that has only a value: the attributes, no key and no headers @internal */
+export const VALUE_AT = 3
 const TIME_BYTES = 6
 const TIME_END = 2 ** (8 * TIME_BYTES)
 const VARINT_BYTES_MAX = 5

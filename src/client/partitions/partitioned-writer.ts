@@ -25,7 +25,7 @@ import { BlockCursor, fromText, PARTITIONS_MAX, producerIdOf } from '../../chain
 import { PRODUCER_NAME_MAX } from '../../chain/pb/options.pb.js'
 import { closeLimit } from '../closing.js'
 import { CALL_OPTIONS } from '../options.js'
-import { bytesFor } from '../write/block-data.js'
+import { transientBytesFor } from '../write/block-data.js'
 import { blockBytesMaxOf } from '../write/frame-size.js'
 import { FLUSH_OPTIONS, resolveWriterOptions } from '../write/write-options.js'
 import { sinkInto } from '../write/writer.js'
@@ -161,7 +161,7 @@ export class StreamWriter<Data = BlockData> {
     this.name = name ?? clock.randomHex(16)
     this.#partitions = partitions
     this.#onAck = options?.onAck
-    this.#toBytes = bytesFor(settings.content)
+    this.#toBytes = transientBytesFor(settings.content)
     this.#hasKeys = settings.content === 'records'
     this.#blockBytesMax = blockBytesMaxOf(settings)
     this.#first = partitionOfKey(fromText(this.name), PARTITIONS_MAX)

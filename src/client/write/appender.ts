@@ -6,7 +6,7 @@ import { isRetryable } from '../routing/attempts.js'
 import { selectionOf } from '../selection.js'
 import { resultIn } from './acked-frame.js'
 import { isPlainCall } from './append-call.js'
-import { bytesFor } from './block-data.js'
+import { bytesFor, transientBytesFor } from './block-data.js'
 import { hasValidId, withId, withListCount } from './record-ids.js'
 import { SharedWriter } from './shared-writer.js'
 import { APPEND_OPTIONS, checkCondition, checkProvable } from './write-options.js'
@@ -75,6 +75,8 @@ export function partitionSender (target: SharedTarget): Sender<Writer, AppendRes
 export class Appender<W extends Appending, R> {
   readonly #sender: Sender<W, R>
   readonly #toBytes: ToBytes
+  /** converts a single record, which `#appendOne` copies before it first waits */
+  readonly #toTransientBytes: ToBytes
   readonly #hasRecords: boolean
   readonly #settings: Settings
   readonly #context: StampContext
@@ -109,6 +111,7 @@ export class Appender<W extends Appending, R> {
     this.#context = context
     this.#sender = sender
     this.#toBytes = bytesFor(content)
+    this.#toTransientBytes = transientBytesFor(content)
     this.#hasRecords = content === 'records'
     this.#clock = clock
     this.#tracer = tracer
@@ -122,7 +125,7 @@ export class Appender<W extends Appending, R> {
 
   /** Appends the data as it is at the moment of the call. */
   async append (data: BlockData, options: AppendOptions | undefined): Promise<R> {
-    const call = this.#callOf([this.#toBytes(data)], options)
+    const call = this.#callOf([this.#toTransientBytes(data)], options)
 
     return unlessAborted(this.#appendOne(call), call.options.signal)
   }

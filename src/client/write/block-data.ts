@@ -2,6 +2,7 @@
 import { checkRecord, encodeRecord, encodeValue, fromText } from '../../chain/index.js'
 import { shown } from '../../base/options.js'
 import { InvalidArgumentError } from '../../base/errors.js'
+import { ValueEncoder } from '../../chain/records/value-encoder.js'
 import type { Content } from '../../chain/index.js'
 
 /**
@@ -73,6 +74,28 @@ export type ToBytes = (data: BlockData) => Uint8Array
 
 export function bytesFor (content: Content | undefined): ToBytes {
   return content === 'records' ? recordBytesOf : bytesOf
+}
+
+/** Like `bytesFor`, for a caller that copies or drops each result before its next call. That is faster. */
+export function transientBytesFor (content: Content | undefined): ToBytes {
+  if (content !== 'records') {
+    return bytesOf
+  }
+  let encoder: ValueEncoder | undefined
+
+  return data => {
+    if (!isValueData(data)) {
+      return recordBytesOf(data)
+    }
+    encoder ??= new ValueEncoder()
+
+    return encoder.encode(checkedValue(data))
+  }
+}
+
+/** Leaves valid text as it is, so that it is only copied once. */
+function checkedValue (data: Bytes): Uint8Array | string {
+  return typeof data === 'string' && data.isWellFormed() ? data : bytesOf(data)
 }
 
 /**
@@ -150,7 +173,7 @@ function recordBytesOf (data: BlockData): Uint8Array {
     return data.bytes
   }
   if (isValueData(data)) {
-    return encodeValue(typeof data === 'string' && data.isWellFormed() ? data : bytesOf(data))
+    return encodeValue(checkedValue(data))
   }
   if (!isRecordData(data)) {
     const unknown = fieldsOf(data).find(name => !RECORD_FIELDS.includes(name))

@@ -9,6 +9,7 @@ import {
   ID_BYTES_MAX,
   ID_HEADER,
   idOfRecord,
+  isPlainRecord,
   signatureOfRecord
 } from '../../chain/index.js'
 import { COUNT_HEADER, listCountOf } from '../../chain/records/record-list.js'
@@ -88,7 +89,7 @@ export function withListCount (data: Uint8Array, length: number, willSign: boole
 
 /** Returns true if a record has an id. @throws {InvalidArgumentError} for an id that would fail its whole frame */
 export function hasValidId (data: Uint8Array): boolean {
-  const id = idOfRecord(data)
+  const id = isPlainRecord(data, 0, data.length) ? undefined : idOfRecord(data)
   if (id != null && (id.length === 0 || id.length > ID_BYTES_MAX)) {
     throw new InvalidArgumentError(`The header ${ID_HEADER} must have 1 to ${ID_BYTES_MAX} bytes, not ${id.length}`)
   }

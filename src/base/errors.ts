@@ -434,7 +434,7 @@ export class IdConflictError extends CatenaryError {
   }
   constructor (readonly token: string, readonly height: number, readonly timestamp: number) {
     super(
-      `The record at height ${height} has the same id, but another key, value or indexed header, or it begins another list, or it lacks a signature. Give each record an id of its own`
+      `The record at height ${height} has the same id, but another key, value or indexed header, or it begins another list, or it lacks a signature. Nothing was written. Use a new id only for records that the first append didn't have`
     )
   }
 }

@@ -1,5 +1,5 @@
 /** Appends the records of a request that has no producer, and compares a repeat with what was written first. */
-import { LostBlocksError, TrimmedError } from '../../../base/errors.js'
+import { IdConflictError, LostBlocksError, TrimmedError } from '../../../base/errors.js'
 import { recoveryAround } from '../../../chain/index.js'
 import {
   bytesEqual,
@@ -103,6 +103,10 @@ async function appendForClient (
   try {
     return await stream.append(list, options)
   } catch (err) {
+    // The error's advice, to use another id, would make the client write a list's equal records twice.
+    if (err instanceof IdConflictError && (blocks.length > 1 || earlier != null)) {
+      throw otherRecordsFrom(err.height)
+    }
     // The node's writer fails once if a recovery has lost its earlier records, which usually belong to other requests.
     if (!(err instanceof LostBlocksError)) {
       throw err
@@ -228,11 +232,15 @@ function checkRepeat ({ blocks: repeated }: Batch, stored: Stored, mayRead: bool
   // read must not learn whether it has guessed them.
   const compared = mayRead ? blocks : blocks.slice(0, 1)
   if (listCountOf(first).total !== total || !compared.every(isSame)) {
-    throw new HttpError(
-      422,
-      `An earlier request with this Idempotency-Key has written other records, from the height ${from} on. Those records are in the stream, so don't send them again with a new key. Only use a new key for records that the earlier request didn't have`
-    )
+    throw otherRecordsFrom(from)
   }
+}
+
+function otherRecordsFrom (from: Height): HttpError {
+  return new HttpError(
+    422,
+    `An earlier request with this Idempotency-Key has written other records, from the height ${from} on. Those records are in the stream, so don't send them again with a new key. Only use a new key for records that the earlier request didn't have`
+  )
 }
 
 function headerIn ({ headers }: StreamRecord, name: string): string | undefined {

@@ -3,8 +3,8 @@
 // A job has these fields:
 //
 //   name            what `.ci/run NAME` and the workflow call it
-//   when            `always`: in every run. `turn`: if time is left, and in the workflow for each change. `daily`: in the
-//                   workflow's daily run. `release`: by hand, because no hosted machine can run it
+//   when            `always`: in every run. `turn`: if time is left, and in the workflow for each change. `daily`: in
+//                   the workflow's daily run. `release`: by hand, because no hosted machine can run it
 //   command         a line for Bash, which runs after `npm ci`
 //   tools           names from the table's `tools`, each of which has Debian or conda-forge packages
 //   paths           Git's patterns for the files whose changes the job can judge

@@ -1,4 +1,3 @@
-import { DELAY_MS_MAX } from '../base/clock.js'
 import { CatenaryError, HistoryMismatchError, NotAllowedError } from '../base/errors.js'
 import { introduceNodes } from './introduce-nodes.js'
 import { asksForJsonLog, jsonLogTo } from './output/json-log.js'

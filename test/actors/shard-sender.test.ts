@@ -57,7 +57,6 @@ describe('an Append with blocks that are no longer in memory', () => {
       ...header,
       descriptor,
       self: 0,
-      catalog: { level: 3 },
       store,
       packs: { codec: undefined, toSend: pieces => pieces },
       peers: {

@@ -145,7 +145,7 @@ const HTTP_ERRORS: Readonly<Record<string, string>> = {
 
 interface Shape {
   readonly settings: StreamSettings
-  prepare(site: Site): Promise<void>
+  readonly prepare: (site: Site) => Promise<void>
   /** the records at whose places the reads begin and end */
   readonly marked: readonly number[]
   /** the errors for the positions of a record that is gone */

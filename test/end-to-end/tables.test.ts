@@ -15,7 +15,7 @@ import {
   TrimmedError,
   UnconfirmedError
 } from '../../src/base/errors.js'
-import { fromText, hashOfKey, sha256, verifyProof } from '../../src/chain/index.js'
+import { fromText, hashOfKey, verifyProof } from '../../src/chain/index.js'
 import { keyTerm } from '../../src/chain/records/selector.js'
 import { Client, json, partitionOfKey, StreamBlock } from '../../src/api/surface.js'
 import { verifySignature } from '../../src/transport/signatures.js'

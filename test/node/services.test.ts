@@ -314,7 +314,6 @@ describe('the group service', () => {
     meter: NO_METER,
     findMaster: async () => undefined,
     catalog: {
-      level: 2,
       allStreams: { byId: new Map(), byName: new Map(), purged: new Set(), laterPartitions: new Map() },
       kafkaGroupConfigs: new Map(),
       whyGone: () => undefined,

@@ -27,8 +27,8 @@ interface TrustOption {
 
 export interface ReadOptions extends TrustOption, AuthorOptions {
   /**
-   * The position of the first block. The read fails with a `TrimmedError` if records from there on are trimmed, and with
-   * a `LostBlocksError` if a recovery has lost records before it.
+   * The position of the first block. The read fails with a `TrimmedError` if records from there on are trimmed, and
+   * with a `LostBlocksError` if a recovery has lost records before it.
    * @default 'start'
    */
   readonly from?: From | undefined

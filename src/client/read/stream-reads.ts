@@ -154,8 +154,8 @@ export class StreamReads {
   }
 
   /**
-   * Like `heightOf`, for a position at which a read begins or ends. If the read doesn't follow the stream, a time in the
-   * future is the stream's end. The read itself checks a height, which saves a request: see `resumed-read.ts`.
+   * Like `heightOf`, for a position at which a read begins or ends. If the read doesn't follow the stream, a time in
+   * the future is the stream's end. The read itself checks a height, which saves a request: see `resumed-read.ts`.
    */
   async heightOfBound (
     position: From,

@@ -48,7 +48,6 @@ export interface GatewayRuntime {
   readonly catalog: Pick<
     CatalogActor,
     | 'end'
-    | 'level'
     | 'streams'
     | 'state'
     | 'byName'

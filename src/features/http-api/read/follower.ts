@@ -1,5 +1,5 @@
 /** One read at the end of each partition, which all live readers of that partition share. */
-import { ClosedError, LostBlocksError } from '../../../base/errors.js'
+import { ClosedError } from '../../../base/errors.js'
 import { PAGE_BYTES, weightOf } from './page.js'
 import { findLoss } from '../../../client/read/resumed-read.js'
 import type { Height, StreamId } from '../../../chain/index.js'

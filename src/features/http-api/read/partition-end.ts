@@ -1,10 +1,8 @@
 /** Finds out where a partition ends, and whether an offset belongs to its present history. */
-import { LostBlocksError } from '../../../base/errors.js'
-import { recoveryAround } from '../../../chain/index.js'
 import { checkNotLost } from '../../../client/read/resumed-read.js'
 import { formatOffset } from '../format/offset.js'
 import { HttpError } from '../problem.js'
-import type { Height, Recovery } from '../../../chain/index.js'
+import type { Height } from '../../../chain/index.js'
 import type { Partition } from '../../../client/partition.js'
 import type { Offset } from '../format/offset.js'
 import type { ResponseHeaders } from '../problem.js'

@@ -1,12 +1,11 @@
 /** Answers GET and HEAD for a stream. */
 import { checkOrder } from '../../../client/read/read-options.js'
-import { BusyError, InvalidArgumentError, TrimmedError } from '../../../base/errors.js'
+import { BusyError, InvalidArgumentError } from '../../../base/errors.js'
 import { TOKEN_LENGTH } from '../../../chain/index.js'
 import { partitionOfKey } from '../../../chain/records/partitioner.js'
 import { checkPlacedKeys } from '../../../protocols/find/service.js'
 import { BodyFormat, mediaTypeOf } from '../format/body-format.js'
 import { parseOffset } from '../format/offset.js'
-import { statusOf } from '../problem.js'
 import { demandOnePartition } from '../streams.js'
 import { PageReader } from './page-reader.js'
 import { checkOffset, endOf, positionHeaders } from './partition-end.js'

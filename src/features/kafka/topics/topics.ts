@@ -1,6 +1,6 @@
 /** The streams that Kafka clients see as topics: those whose names Kafka accepts, each with its partitions. */
 import { isTopicName } from '../../../access/topic-name.js'
-import { CATALOG_NAME, idToHash, partitionName, toHex, wholeNameOf } from '../../../chain/index.js'
+import { idToHash, partitionName, toHex, wholeNameOf } from '../../../chain/index.js'
 import type { Height, StreamId } from '../../../chain/index.js'
 import type { CatalogActor, NamedStream } from '../../../cluster/catalog.js'
 

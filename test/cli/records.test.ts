@@ -97,6 +97,13 @@ describe('catenary with a stream of records', () => {
     ).that.matches(/^catenary: InvalidArgument: .*without --content bytes\n$/)
   })
 
+  it('refuses --encoded without --binary', async () => {
+    for (const command of ['append', 'read']) {
+      expect(await shell.run(`${command} users --encoded`)).to.include({ code: 2 })
+        .and.have.property('stderr').that.contains('--encoded requires --binary')
+    }
+  })
+
   it('reports that an invalid record was not written, and how to skip it', async () => {
     const blocks = ['00000076', '0900', '00000077'].map(hex => Buffer.from(hex, 'hex'))
     const input = Buffer.concat(blocks.flatMap(block => [Buffer.from([block.length, 0, 0, 0]), block]))

@@ -9,7 +9,7 @@ import { failureOf } from '../cluster/eventually.js'
 
 const REFUSAL =
   "was written by an earlier version of Catenary, whose format this version can't read. Nothing was changed. To copy the records, create each stream in a new cluster, and read it with that earlier version: OLD-CATENARY read STREAM"
-const APPEND = '--binary | catenary append STREAM --encoded. For a stream of bytes, replace --encoded with --binary'
+const APPEND = '--binary | catenary append STREAM --binary --encoded. For a stream of bytes, leave out --encoded'
 
 describe('files of another format', () => {
   let folder: string

@@ -129,12 +129,13 @@ const READINGS: Readonly<Record<string, Reading>> = {
     }
   },
 
-  'the command line': {
-    async read ({ cluster }, role, given) {
-      const { code, stdout, stderr } = await runCommand(cluster, ['read', 'single', `--${role}`, textOf(given)])
-      return code === 0 ? stdout.split('\n').slice(0, -1).map(Number) : /^catenary: (\w+)/.exec(stderr)![1]!
-    }
-  }
+  'the command line': { read: async (site, role, given) => await readByCommand(site, [`--${role}`, textOf(given)]) }
+}
+
+async function readByCommand ({ cluster }: Site, args: readonly string[]): Promise<Outcome> {
+  const { code, stdout, stderr } = await runCommand(cluster, ['read', 'single', ...args])
+
+  return code === 0 ? stdout.split('\n').slice(0, -1).map(Number) : /^catenary: (\w+)/m.exec(stderr)![1]!
 }
 
 const HTTP_ERRORS: Readonly<Record<string, string>> = {
@@ -269,6 +270,59 @@ describe('a position', () => {
     })
   }
 
+  describe('in a stream that is recovered, and then trimmed', () => {
+    const site = new Site()
+
+    before(async () => {
+      await site.start(INDEXED)
+      await SHAPES.recovered!.prepare(site)
+      await site.single.trim({ before: 'end' })
+    })
+    after(async () => {
+      await site.cluster.stop()
+    })
+
+    it('is reported as lost, although later records are trimmed too', async () => {
+      for (
+        const [name, reading] of Object.entries(READINGS).filter(([, { isPartitioned }]) => isPartitioned !== true)
+      ) {
+        expect(await outcomeOf(site, reading, 'from', site.marks.single[5]!.height), name).to.equal('LostBlocks')
+      }
+    })
+
+    it('is reported by a read of the stream without records', async () => {
+      const reads = [site.single.stream(), site.single.stream({ last: 3 })]
+      await Promise.all(reads.map(async read => await collect(read)))
+
+      expect(reads.map(({ position }) => position)).to.deep.equal(['start', 'start'])
+    })
+
+    it('means the same in an archive', async () => {
+      const { height: trimmed } = site.marks.single.at(-1)!
+      await site.write(2)
+      const { height: last } = site.marks.single.at(-1)!
+      const unmount = mountStore(BACKUP, site.cluster.world.bucket.newMemory())
+      await backup(site.client, BACKUP)
+      const expected: Record<string, Outcome> = {
+        [`--from ${trimmed as number}`]: 'Trimmed',
+        [`--until ${trimmed as number}`]: 'Trimmed',
+        [`--from ${trimmed as number + 1}`]: [10, 11],
+        [`--until ${trimmed as number + 1}`]: [],
+        [`--from end --until ${last as number}`]: [],
+        [`--from 2099-01-01 --until ${last as number}`]: []
+      }
+
+      for (const source of [[], ['--archive', BACKUP]]) {
+        const actual: Record<string, Outcome> = {}
+        for (const range of Object.keys(expected)) {
+          actual[range] = await readByCommand(site, [...source, ...range.split(' ')])
+        }
+        expect(actual, source.join(' ')).to.deep.equal(expected)
+      }
+      unmount()
+    })
+  })
+
   describe('with a copy that lags', () => {
     const site = new Site()
 
@@ -379,6 +433,40 @@ describe('a position', () => {
       await group.reset(position)
       expect((await group.next())!.block.text()).to.equal(`${site.remaining.at(-1)}`)
       await group.close()
+    })
+
+    it('is refused by the command line if it is an unknown token, wherever the read begins', async () => {
+      const unknown = `${site.single.id}.${site.single.id}`
+
+      for (const start of [['--from', '0'], ['--from', '2000-01-01'], ['--last', '2']]) {
+        expect(await readByCommand(site, [...start, '--until', unknown]), start.join(' ')).to.equal('BlockNotFound')
+      }
+    })
+
+    it('is in all partitions, although the reader has opened the stream before some were added', async () => {
+      const stream = await site.client.createStream('grown', { content: 'records' })
+      const opened = async (): Promise<Stream> => await (await site.cluster.operator()).openStream('grown')
+      const readers = [await opened(), await opened()]
+      await stream.alter({ partitions: 2 })
+      const reads = [readers[0]!.stream({ from: 'end' }), readers[1]!.stream({ last: 0 })]
+      expect((await Promise.all(reads.map(async read => await collect(read)))).flat()).to.deep.equal([])
+      await stream.partitions[1]!.append({ value: '1' })
+
+      for (const { position } of reads) {
+        expect(await valuesOf(stream, { from: position! })).to.deep.equal([1])
+      }
+    })
+
+    it('begins an HTTP read if it follows a seal', async () => {
+      const stream = await site.client.createStream('locked', { content: 'records' })
+      await stream.append({ value: '1' })
+      await stream.lock()
+      const http = HttpClient.of(site.cluster, 0, signerOf(site.cluster.operatorKey))
+      const end = await stream.heightOf('end')
+
+      expect(end).to.be.above(1)
+      expect(await http.get(`stream/locked?from=${end}`)).to.include({ status: 200, text: '[]' })
+      expect(await http.get(`stream/locked?from=${end + 1}`)).to.include({ status: 400 })
     })
 
     it('ends the pages of an HTTP read, and is refused in a live read', async () => {

@@ -1,3 +1,4 @@
+import { TOKEN_LENGTH } from '../../chain/index.js'
 import { BlockNotFoundError, ClosedError } from '../../base/errors.js'
 import { inParallel } from '../../base/in-parallel.js'
 import { describeTime } from '../../base/times.js'
@@ -186,7 +187,7 @@ async function read (client: Client, options: ReadArguments, terminal: Terminal,
     if (where == null) {
       const all = stream.batches(range)
       merged = all
-      batches = withinEnd(all, after != null || typeof place === 'string')
+      batches = withinEnd(all, after != null || typeof place === 'string' || isToken(until))
     } else {
       const selected = stream.stream({ ...range, where })
       merged = selected
@@ -259,7 +260,15 @@ async function print (
   return count
 }
 
-/** A height beyond the end yields nothing, whether the stream is locked or not. @param isExact - it is a token */
+function isToken (position: From | undefined): boolean {
+  return typeof position === 'string' && position.length === TOKEN_LENGTH
+}
+
+/**
+ * A height beyond the end yields nothing, whether the stream is locked or not.
+ *
+ * @param isExact - true if the range may have a token, which must exist
+ */
 async function* withinEnd (batches: Read<ReadBatch>, isExact: boolean): AsyncGenerator<ReadBatch> {
   try {
     yield* batches

@@ -171,12 +171,12 @@ export class StreamReader<V = unknown> {
    */
   async *#readOne<T> (signal: AbortSignal, take: (batch: ReadBatch) => T): AsyncGenerator<T, boolean, undefined> {
     const { until, horizon, follow, limit, fresh, node, trust, authors, onRejected } = this.#options
+    const options = { until: until as From, horizon, follow, limit, fresh, node, trust, authors, onRejected }
     const partition = this.#partitions.single('a read')
-    const start = await this.#startOfOne(partition, signal)
-    const options = { ...start, until: until as From, horizon, follow, limit, fresh, node, trust, authors, onRejected }
-    const batches = partition[this.#call](onlyGiven({ ...options, signal }))
-    const heights = { from: heightIn(start.from), until: heightIn(until) }
     try {
+      const start = await this.#startOfOne(partition, signal)
+      const batches = partition[this.#call](onlyGiven({ ...start, ...options, signal }))
+      const heights = { from: heightIn(start.from), until: heightIn(until) }
       for await (const batch of withCheckedHeights(partition, heights, batches, signal)) {
         if (this.#cursors.length === 0) {
           this.#add(partition, batch.from, horizon, undefined)
@@ -192,6 +192,7 @@ export class StreamReader<V = unknown> {
       await this.#partitions.refresh(signal, err.partitions)
       return this.#left > 0
     }
+    this.#start ??= 'start'
 
     return false
   }

@@ -2,7 +2,7 @@
  * Checks the heights at which a user's read begins and ends. Such a height usually is the position of an earlier read.
  * The check needs no request unless the read meets a recovery's gap, or its range ends between two segments.
  */
-import { LostBlocksError } from '../../base/errors.js'
+import { LostBlocksError, TrimmedError } from '../../base/errors.js'
 import { BlockKind, decodeSealFrame, recoveryAround } from '../../chain/index.js'
 import { VerifiedBatch } from './block.js'
 import type { Height, Recovery } from '../../chain/index.js'
@@ -79,13 +79,21 @@ export async function* withCheckedHeights (
   /** `from`, until the read has reached a record */
   let unchecked = from
   let last: ReadBatch | undefined
-  for await (const batch of batches) {
-    if (unchecked != null) {
-      await checkNotLost(partition, unchecked, positionAfter(batch), signal)
-      unchecked = batch.count === 0 ? unchecked : undefined
+  try {
+    for await (const batch of batches) {
+      if (unchecked != null) {
+        await checkNotLost(partition, unchecked, positionAfter(batch), signal)
+        unchecked = batch.count === 0 ? unchecked : undefined
+      }
+      last = batch
+      yield batch
     }
-    last = batch
-    yield batch
+  } catch (err) {
+    // A reader that skips the trimmed records must still learn that it has seen lost ones.
+    if (err instanceof TrimmedError && unchecked != null) {
+      await checkNotLost(partition, unchecked, err.height, signal)
+    }
+    throw err
   }
 
   if (unchecked != null) {

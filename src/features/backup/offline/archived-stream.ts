@@ -15,12 +15,14 @@ import {
   anchorEndOf,
   BlockKind,
   bytesEqual,
+  dataEndOfSeal,
   erasedRanges,
   firstKeptBy,
   firstSegment,
   hashToId,
   majority,
   namedBySeal,
+  parseFrame,
   parseToken,
   recoveryOf,
   streamIdOf,
@@ -424,7 +426,10 @@ export class ArchivedStream {
   ): AsyncGenerator<VerifiedBatch, void, undefined> {
     const start = await unlessAborted(this.#heightOf(after ?? from), signal) + Number(after != null)
     const end = until == null ? Infinity : await unlessAborted(this.#heightOf(until), signal)
-    checkOrder(start - Number(after != null), end, 'until')
+    // As in a cluster, a range that begins at a time or at the end may be empty.
+    if (from !== 'end' && !(from instanceof Date)) {
+      checkOrder(start - Number(after != null), end, 'until')
+    }
     let left = limit === 0 ? Infinity : limit
     for await (const whole of this.#batches(start, end, signal, 0)) {
       const batch = whole.first(left)
@@ -529,11 +534,7 @@ export class ArchivedStream {
       throw timeAsHeightError(position, this.name)
     }
     if (typeof position === 'number') {
-      const loss = lossBefore(this.#seals.flatMap(seal => recoveryOf(seal) ?? []), position)
-      if (loss != null) {
-        throw loss
-      }
-      return position
+      return this.#checkedHeight(position)
     }
     if (position === 'end') {
       return this.end
@@ -554,6 +555,28 @@ export class ArchivedStream {
     }
 
     return found
+  }
+
+  /**
+   * Returns a height, or the first kept height if only control blocks were trimmed between the two.
+   *
+   * @throws {LostBlocksError} {@link TrimmedError}
+   */
+  #checkedHeight (height: Height): Height {
+    const loss = lossBefore(this.#seals.flatMap(seal => recoveryOf(seal) ?? []), height)
+    if (loss != null) {
+      throw loss
+    }
+    const kept = this.#kept
+    if (height >= kept.height) {
+      return height
+    }
+    const trimmed = this.#seals.slice(0, kept.number)
+    if (trimmed.some(({ frameBytes }) => height < dataEndOfSeal(parseFrame(frameBytes)))) {
+      throw this.#trimmed()
+    }
+
+    return kept.height
   }
 
   async #heightAt (time: Timestamp): Promise<Height> {

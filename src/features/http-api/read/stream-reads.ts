@@ -161,7 +161,12 @@ export class HttpReads {
       await checkOffset(partition, offset, end, signal)
     }
     const height = heightIn(query)
-    if (height != null && height <= end.blocksEnd) {
+    if (height != null) {
+      if (height > end.blocksEnd) {
+        throw new InvalidArgumentError(
+          `from is the height ${height}, but the stream ends at ${end.blocksEnd}. Give a time as 2030-01-31T12:00Z`
+        )
+      }
       await checkOffset(partition, { height, horizon: 0 }, end, signal)
     }
 
@@ -198,11 +203,6 @@ async function startOf (
     return 'start'
   }
   const height = heightIn(query)
-  if (height != null && height > streamEnd.height) {
-    throw new InvalidArgumentError(
-      `from is the height ${from}, but the stream ends at ${streamEnd.height}. Give a time as 2030-01-31T12:00Z`
-    )
-  }
   const start = height ?? await partition.heightOf(from, { signal })
   // As in the library, a range that begins at a time or at the end may be empty.
   if (end.height < streamEnd.height && (height != null || from.length === TOKEN_LENGTH)) {

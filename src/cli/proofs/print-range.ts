@@ -15,6 +15,7 @@ const ASSUMED_BLOCK_BYTES = 128 * 1024
 interface RangeSource extends ProvingStream {
   readonly name: string
   heightOf(position: From, options: CallOptions): Promise<Height>
+  heightAt(time: Date, options: CallOptions): Promise<Height>
   compaction(options: CallOptions): Promise<{ readonly horizon: Height } | undefined>
 }
 
@@ -66,10 +67,15 @@ async function heightsOf (
   { from, until }: Positions,
   signal: AbortSignal
 ): Promise<{ readonly from: Height, readonly to: Height }> {
+  // As in a read that doesn't follow the stream, a time in the future is the stream's end.
+  const heightOf = async (position: From): Promise<Height> =>
+    position instanceof Date ? await stream.heightAt(position, { signal }) : await stream.heightOf(position, { signal })
   const compaction = from === 'start' ? await stream.compaction({ signal }) : undefined
-  const first = compaction?.horizon ?? await stream.heightOf(from, { signal })
-  const end = await stream.heightOf('end', { signal })
-  const last = until == null ? end : await stream.heightOf(until, { signal })
+  const kept = await heightOf('start')
+  const first = compaction?.horizon ?? await heightOf(from)
+  const end = await heightOf('end')
+  const last = until == null ? end : await heightOf(until)
 
-  return { from: first, to: Math.min(last, end) }
+  // `heightOf` accepts a trimmed height if only control blocks, such as a seal, were trimmed from there on.
+  return { from: Math.max(first, kept), to: Math.min(last, end) }
 }

@@ -79,6 +79,7 @@ describe('the audit of a range', () => {
     expect(await eventsIn(`--from ${between} --until end`, 12)).to.deep.equal(numbers(12, 30))
     expect(await eventsIn(`--from start --until ${between}`, 0)).to.deep.equal(numbers(0, 12))
     expect(await eventsIn(`--from ${all[29]!.height} --until 1000`, 29)).to.deep.equal([29])
+    expect(await eventsIn(`--from ${between} --until 2099-01-01`, 12)).to.deep.equal(numbers(12, 30))
   })
 
   it('refuses an empty range, and other things to prove', async () => {
@@ -129,8 +130,9 @@ describe('the audit of a range', () => {
       .to.contain('18 records with data, 2 erased, 0 left out').and.contain(
         'not checked: 2 records that the file marks'
       )
-    expect((await catenary(`stream verify erased --has ${token} --has ${all[3]!.token}`)).split('\n').slice(-3))
+    expect((await catenary(`stream verify erased --has ${token} --has ${all[3]!.token}`)).split('\n').slice(-4))
       .to.deep.equal([
+        'not checked: whether those erasures were justified. To list them: catenary stream erasures erased',
         `nothing up to a given token was rewritten since you got it. Their heights: 3, ${height}`,
         `token to keep: ${token}`,
         ''
@@ -151,6 +153,9 @@ describe('the audit of a range', () => {
       .to.include(`not checked: the records below height ${kept}`)
     expect(audit(python, file, stream.id, [all[1]!.token]).code).to.equal(1)
     expect(await refusal(`stream verify trimmed --has ${all[1]!.token}`)).to.contain('trimmed or compacted')
+    // Only the seal was trimmed from this height on.
+    expect(audited(await catenary(`prove trimmed --from ${all[first - 1]!.height + 1}`), stream.id, [all[12]!.token]))
+      .to.deep.equal(numbers(first, 20))
     for (const position of [1, all[1]!.token, '2000-01-01']) {
       expect(await refusal(`prove trimmed --from ${position}`)).to.contain('Trimmed')
     }
@@ -247,6 +252,19 @@ describe('the audit of a range', () => {
     for (const files of ['first.json earlier.json', 'since.proofs first.json']) {
       expect(await refusal(`verify-proof ${files} --stream ${stream.id}`)).to.contain('may be of different histories')
     }
+  })
+
+  it("says that it hasn't checked the earlier proof's record if the range ends before it", async () => {
+    const stream = await create('short')
+    await append(stream, 0, 4)
+    await save('kept.json', encodeProof(await stream.prove(3)))
+    await save('short.proofs', await catenary('prove short --from start --until 3'))
+    await save('long.proofs', await catenary('prove short --from start'))
+
+    expect(await catenary('verify-proof kept.json short.proofs')).to.contain(
+      'not checked: whether the stream still has the records of kept.json from height 3 on, because short.proofs ends before them'
+    )
+    expect(await catenary('verify-proof kept.json long.proofs')).not.to.contain('still has')
   })
 
   it("says that it hasn't checked signatures if it trusts one node", async () => {

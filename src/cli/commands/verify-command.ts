@@ -197,7 +197,12 @@ async function verifyStream<Result extends VerifyResult> (
       }`
       : "not checked: the nodes' signatures, because of --trust node",
     ...recoveries.map(recovery => `recovery ${describeRecovery(recovery)}`),
-    ...(result.erased > 0 ? [`the data of ${formatCount(result.erased, 'block')} was erased`] : []),
+    ...(result.erased > 0
+      ? [
+        `the data of ${formatCount(result.erased, 'block')} was erased`,
+        `not checked: whether those erasures were justified. To list them: catenary stream erasures ${name}`
+      ]
+      : []),
     ...(result.locked ? ['the stream is locked'] : []),
     ...tokenLines(result)
   ]

@@ -59,6 +59,12 @@ export async function compareProofs (
   }
 
   const sameBelow = Math.min(one.coverage.to, other.coverage.to)
+  // The order of the files doesn't decide the verdict, but the first one usually is the one that the auditor has kept.
+  const unmatched = one.coverage.to > sameBelow
+    ? [
+      `not checked: whether the stream still has the records of ${one.name} from height ${sameBelow} on, because ${other.name} ends before them`
+    ]
+    : []
   await output.result(
     { contradiction: null, isStreamConfirmed, sameBelow, files: both.map(({ coverage }) => coverage) },
     [
@@ -66,6 +72,7 @@ export async function compareProofs (
       ...isStreamConfirmed ? [] : [uncheckedStreamLine(one.streamName)],
       ...both.map(({ name, coverage }) => `${name} has ${coverage.describe()}`),
       ...both.flatMap(({ name, coverage }) => coverage.uncheckedLines(name)),
+      ...unmatched,
       `not checked: whether the history was rewritten from height ${sameBelow} on, and whether records outside these ranges exist`
     ].join('\n')
   )

@@ -254,6 +254,14 @@ describe('a position', () => {
         })
       }
 
+      for (const [number, { height: error }] of Object.entries(errors).filter(([, { height }]) => height != null)) {
+        it('fails in verify as it does in a read', async () => {
+          const from = site.marks.single[Number(number)]!.height
+
+          expect(await failureOf(site.single.verify({ from }))).to.include({ name: `${error!}Error` })
+        })
+      }
+
       for (const selection of [{}, { key: 'ada' }]) {
         it(`of a read with ${JSON.stringify(selection)} resumes it after each record`, async () => {
           const values: number[] = []

@@ -4,6 +4,7 @@ import { dataBlocksIn } from './block.js'
 import { resolvePlace } from './place.js'
 import { checkOrder } from './read-options.js'
 import { Reader } from './reader.js'
+import { lossBefore } from './resumed-read.js'
 import { TokenSearch } from './token-search.js'
 import type { Compacted, Descriptor, Frame, Height, Recovery, StreamId } from '../../chain/index.js'
 import type { VERIFY_OPTIONS } from './read-options.js'
@@ -114,6 +115,7 @@ export async function countSurvivors (
  * @throws {BrokenChainError} if no node has a valid chain
  * @throws {InvalidCertificateError} naming the segment, if every node has an invalid certificate for its seal
  * @throws {BlockNotFoundError} if `to` isn't reached
+ * @throws {LostBlocksError} if a recovery has lost the block before `from`
  * @throws {InvalidArgumentError} if `to` comes before `from`
  * @throws {NotKnownYetError} if no node knows whether more blocks exist
  */
@@ -176,6 +178,10 @@ export async function verifyStream (
   const recoveries = reader.verifier.descriptor?.lastRecovery == null && reader.verifier.sealedBy?.seal.recovery == null
     ? []
     : await context.router.repeat(signal, async signal => await context.proven.recoveries(context, signal))
+  const loss = typeof from === 'number' ? lossBefore(recoveries, from) : undefined
+  if (loss != null) {
+    throw loss
+  }
 
   return {
     stream,

@@ -87,7 +87,7 @@ export interface StreamSettings {
   /**
    * The names of up to 8 headers that nodes index too, for `where`, `ifNone` and `eraseWhere`. Each has 1 to 64
    * printable ASCII characters, without spaces, commas and equals signs. A change replaces the whole list, and also
-   * applies to the existing records. The setting implies `keyIndex`, excludes `compact`, and needs the cluster level 3.
+   * applies to the existing records. The setting implies `keyIndex`, and excludes `compact`.
    * @default none
    */
   readonly indexedHeaders?: readonly string[] | undefined
@@ -107,7 +107,7 @@ export interface StreamSettings {
   readonly requireSignatures?: boolean
   /**
    * The media type with which HTTP clients write and read the values, such as `text/plain`. Only the HTTP API checks
-   * it, and it can't be changed later. Other types than the default need level 3.
+   * it, and it can't be changed later.
    * @default 'application/json'
    */
   readonly mediaType?: string | undefined

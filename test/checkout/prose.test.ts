@@ -4,6 +4,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect } from 'chai'
 import { reference } from '../../scripts/build/reference.js'
+import { LEVEL_MAX } from '../../src/base/level.js'
 
 const root = join(import.meta.dirname, '../../..')
 const WIDTH = 120
@@ -85,6 +86,15 @@ describe('the documents', () => {
     expect(stumbles('Whoever asks\n```\nanew\n```\n`at once` is for good')).to.have.length(2)
     expect(names.flatMap(name => stumbles(read(name)).map(found => `${name}:${found}`))).to.deep.equal([])
     expect(stumbles(await reference()), 'the help').to.deep.equal([])
+  })
+})
+
+describe('the source and the pages', () => {
+  it("name no level that this build doesn't have", () => {
+    const namesHigherLevel = (name: string): boolean =>
+      [...read(name).matchAll(/(?<![\w-])level (\d+)\b/gi)].some(([, level]) => Number(level) > LEVEL_MAX)
+
+    expect(tracked('src', 'deploy', 'examples', '*.md', ':!findings').filter(namesHigherLevel)).to.deep.equal([])
   })
 })
 

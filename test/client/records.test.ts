@@ -40,7 +40,14 @@ describe('a client of a stream of records', () => {
 
     expect(JSON.parse(JSON.stringify(block))).to.deep.equal(shown)
     expect(inspect(block)).to.equal(inspect(shown))
-    expect(posted).to.deep.equal({ token, height: 0, timestamp, data: Uint8Array.from(block!.data) })
+    expect(posted).to.deep.equal({
+      token,
+      height: 0,
+      timestamp,
+      value: new TextEncoder().encode('London'),
+      data: Uint8Array.from(block!.data)
+    })
+    expect(posted.value!.buffer).to.equal(posted.data.buffer)
     expect(posted.data.buffer.byteLength).to.equal(block!.data.length)
   })
 

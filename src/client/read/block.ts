@@ -40,12 +40,14 @@ export interface PlainBlock {
   readonly height: Height
   /** microseconds since 1970, by the master's clock */
   readonly timestamp: Timestamp
+  /** the bytes that were appended as the value, which are a part of `data`; undefined for a tombstone */
+  readonly value: Uint8Array | undefined
   /** in a stream of records, the encoded record: see `decodeRecord` */
   readonly data: Uint8Array
 }
 
 /** The form in which `JSON.stringify` writes a block. Bytes are text if they are UTF-8, and otherwise base64. */
-export type BlockJson = Omit<PlainBlock, 'data'> & Readonly<Record<string, unknown>>
+export type BlockJson = Omit<PlainBlock, 'value' | 'data'> & Readonly<Record<string, unknown>>
 
 /**
  * A verified block. `data`, `hash`, `prevHash` and `producer` alias the memory of the frame that they arrived in, so
@@ -202,7 +204,10 @@ export class StreamBlock<V = unknown> extends FrameBlock {
    * the whole message that the block arrived in.
    */
   toObject (): PlainBlock {
-    return { token: this.token, height: this.height, timestamp: this.timestamp, data: Uint8Array.from(this.data) }
+    const data = Uint8Array.from(this.data)
+    const value = !this.isErased && isOfRecords(this.#descriptorBytes) ? valueOfRecord(data) : data
+
+    return { token: this.token, height: this.height, timestamp: this.timestamp, value, data }
   }
 
   /** Returns the token, height, timestamp and content, as `JSON.stringify` and `console.log` show them. */

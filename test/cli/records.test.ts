@@ -104,6 +104,24 @@ describe('catenary with a stream of records', () => {
     }
   })
 
+  it('refuses --encoded for a stream of bytes, where the encoding would count as data', async () => {
+    const record = Buffer.from('0400000000000076', 'hex')
+    await shell.run('stream create raw --content bytes')
+    for (const command of ['append', 'read']) {
+      expect(await shell.run(`${command} raw --binary --encoded`, record)).to.include({ code: 1 })
+        .and.have.property('stderr').that.contains('raw is a stream of bytes, which has no encoded records')
+    }
+
+    expect((await shell.run('read raw')).stdout).to.equal('')
+  })
+
+  it('advises --encoded for the binary input of a compacted stream, whose records need keys', async () => {
+    await shell.run('stream create latest --compact')
+
+    expect(await shell.run('append latest --binary', Buffer.from('0100000076', 'hex'))).to.include({ code: 1 })
+      .and.have.property('stderr').that.contains('--encoded').and.not.contains('--key-separator')
+  })
+
   it('reports that an invalid record was not written, and how to skip it', async () => {
     const blocks = ['00000076', '0900', '00000077'].map(hex => Buffer.from(hex, 'hex'))
     const input = Buffer.concat(blocks.flatMap(block => [Buffer.from([block.length, 0, 0, 0]), block]))

@@ -21,7 +21,7 @@ import { BlockInput, checkTarget, findSources, InterruptedError } from '../input
 import { onePartition, openSelected, partitionOption } from '../options/open-stream.js'
 import { Progress } from '../output/progress.js'
 import { saveProofs } from '../proofs/save-proofs.js'
-import { parseHeader, recordMaker, recordOptions } from '../input/records.js'
+import { checkEncoded, parseHeader, recordMaker, recordOptions } from '../input/records.js'
 import { formatCount, formatSize } from '../syntax/sizes.js'
 import { ProgressCounter } from '../output/progress-counter.js'
 import { UnfinishedError } from '../output/unfinished-error.js'
@@ -168,6 +168,13 @@ async function append (client: Client, options: AppendArguments, terminal: Termi
   })
   const proving = proofFile == null ? undefined : onePartition(stream, 'A proof')
   const { settings } = stream
+  if (options.encoded === true) {
+    checkEncoded(settings)
+  } else if (options.binary && settings.compact != null) {
+    throw new InvalidArgumentError(
+      `${settings.name} is compacted, so its records need keys, but --binary only reads values. Add --encoded, and pass the output of read --binary --encoded`
+    )
+  }
   const toData = options.encoded === true ? (data: Uint8Array) => data : recordMaker(settings, options)
   const input = inputOf(sources, options, blockBytesMaxOf(settings), interrupt, output)
   if (options.id != null) {

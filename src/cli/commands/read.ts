@@ -11,7 +11,7 @@ import { defineCommand } from '../command.js'
 import { archiveOptions, withArchive } from './backup/from-archive.js'
 import { onePartition, openSelected, partitionOption } from '../options/open-stream.js'
 import { checkToken } from '../syntax/place.js'
-import { checkFormat, FORMAT_WORDS, parseFormat, valueOf } from '../input/records.js'
+import { checkEncoded, checkFormat, FORMAT_WORDS, parseFormat, valueOf } from '../input/records.js'
 import { UsageError } from '../syntax/usage-error.js'
 import { authorOption, authorOptionsOf } from '../options/authors.js'
 import { onlyGiven } from '../../base/undefined-options.js'
@@ -231,12 +231,15 @@ async function read (client: Client, options: ReadArguments, terminal: Terminal,
 /** Prints blocks until they end or the output is closed. Returns their number. */
 async function print (
   batches: AsyncIterable<{ blocks(): Iterable<StreamBlock> }>,
-  { content }: Pick<Settings, 'content'>,
+  settings: Pick<Settings, 'name' | 'content'>,
   options: OutputArguments,
   terminal: Terminal,
   output: Output
 ): Promise<number> {
-  const isRecord = content === 'records'
+  if (options.encoded === true) {
+    checkEncoded(settings)
+  }
+  const isRecord = settings.content === 'records'
   const lineOf = options.format == null ? undefined : parseFormat(options.format)
   let count = 0
   for await (const batch of batches) {

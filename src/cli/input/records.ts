@@ -83,6 +83,13 @@ export function recordMaker (
   }
 }
 
+/** @throws {InvalidArgumentError} unless the stream has records, which `--encoded` reads and writes */
+export function checkEncoded ({ name, content }: Pick<Settings, 'name' | 'content'>): void {
+  if (content !== 'records') {
+    throw new InvalidArgumentError(`${name} is a stream of bytes, which has no encoded records. Leave out --encoded`)
+  }
+}
+
 /** Parses `name=value`, as for `--header`. @throws {UsageError} */
 export function parseHeader (text: string): readonly [name: string, value: string] {
   const at = text.indexOf('=')

@@ -110,6 +110,31 @@ describe('a copy of a signed record with an id', () => {
     })
   }
 
+  it("doesn't begin a list, even if its original does", async () => {
+    const source = await create()
+    const target = await create()
+    await source.append(['placed', 'paid'], { id: 'delivery-7' })
+    await source.lock()
+    await source.pipe(target, {
+      name: 'copy',
+      map: block => ({ value: block.bytes(), headers: { ...block.headers(), [ID_HEADER]: block.text() } })
+    })
+
+    expect((await firstIn(target)).headers()).to.deep.equal({ [ID_HEADER]: 'placed' })
+    expect(await target.append('placed', { id: 'placed' })).to.include({ repeated: true, height: 0 })
+  })
+
+  it("is refused as the value of a map's result, where its id and its key would become data", async () => {
+    const source = await withJob(await create())
+    const target = await create()
+    await source.lock()
+    const failure = await source.pipe(target, { name: 'copy', map: ({ data }) => ({ key: 'new', value: data }) })
+      .then(() => undefined, (err: Error) => err)
+
+    expect(failure?.message).to.match(/in its encoded form.*block\.bytes\(\)/)
+    expect(await target.poll()).to.deep.equal([])
+  })
+
   it('keeps its id in a restored stream while that id is in use, even if it is erased', async () => {
     const unmount = mountStore(BACKUP, site.cluster.world.bucket.newMemory())
     try {

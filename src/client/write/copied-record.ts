@@ -1,10 +1,11 @@
 /**
  * A copy of a record must not keep the headers by which Catenary decides something. With the original's id, a copy that
  * is sent on would be dropped as a repeat. A signature is only valid in the original's partition, and so is
- * the mark of an erasure's tombstone.
+ * the mark of an erasure's tombstone. The count of a list belongs to the list's id.
  */
 import { decodeRecord, encodeRecord, ID_HEADER, SIGNATURE_HEADER } from '../../chain/index.js'
 import { ERASURE_HEADER } from '../../chain/records/erasure-tombstone.js'
+import { COUNT_HEADER } from '../../chain/records/record-list.js'
 import type { RecordHeader } from '../../chain/index.js'
 
 /**
@@ -13,11 +14,26 @@ import type { RecordHeader } from '../../chain/index.js'
 const ORIGINAL_ID_HEADER = 'original-id'
 const DROPPED_HEADERS = [SIGNATURE_HEADER, ERASURE_HEADER]
 
+interface KeptHeaders {
+  /** true if the copy's id stays in use */
+  readonly keepsId?: boolean
+  /** true if a list is copied together with its id, so that its count stays true */
+  readonly keepsCount?: boolean
+}
+
+function isDropped (name: string, { keepsCount = false }: KeptHeaders): boolean {
+  return DROPPED_HEADERS.includes(name) || (name === COUNT_HEADER && !keepsCount)
+}
+
+function isRenamed (name: string, { keepsId = false }: KeptHeaders): boolean {
+  return name === ID_HEADER && !keepsId
+}
+
 /** Returns the headers for a copy: without the dropped ones, and with the id under a name that has no effect. */
-export function copiedHeaders (headers: readonly RecordHeader[], { keepsId = false } = {}): RecordHeader[] {
+export function copiedHeaders (headers: readonly RecordHeader[], kept: KeptHeaders = {}): RecordHeader[] {
   return headers
-    .filter(({ name }) => !DROPPED_HEADERS.includes(name))
-    .map(header => header.name === ID_HEADER && !keepsId ? { ...header, name: ORIGINAL_ID_HEADER } : header)
+    .filter(({ name }) => !isDropped(name, kept))
+    .map(header => isRenamed(header.name, kept) ? { ...header, name: ORIGINAL_ID_HEADER } : header)
 }
 
 /**
@@ -25,9 +41,9 @@ export function copiedHeaders (headers: readonly RecordHeader[], { keepsId = fal
  *
  * @throws {MalformedRecordError} if the data isn't a record
  */
-export function copiedRecord (data: Uint8Array, { keepsId = false } = {}): Uint8Array {
+export function copiedRecord (data: Uint8Array, kept: KeptHeaders = {}): Uint8Array {
   const record = decodeRecord(data)
-  const changes = record.headers.some(({ name }) => DROPPED_HEADERS.includes(name) || (name === ID_HEADER && !keepsId))
+  const changes = record.headers.some(({ name }) => isDropped(name, kept) || isRenamed(name, kept))
 
-  return changes ? encodeRecord({ ...record, headers: copiedHeaders(record.headers, { keepsId }) }) : data
+  return changes ? encodeRecord({ ...record, headers: copiedHeaders(record.headers, kept) }) : data
 }

@@ -276,8 +276,10 @@ async function copyBlocks (
   const next = writer.last
   // A copy gets a new time. So it only keeps an id that is still in use, or else that id would be in use again.
   const windowStart = target.context.options.clock.nowMicros() - 1000 * idWindowMsOf(target.settings)
-  const copyOf = (data: Uint8Array, timestamp: Timestamp): Uint8Array =>
-    target.settings.content === 'records' ? copiedRecord(data, { keepsId: timestamp >= windowStart }) : data
+  const copyOf = (data: Uint8Array, timestamp: Timestamp): Uint8Array => {
+    const keepsId = timestamp >= windowStart
+    return target.settings.content === 'records' ? copiedRecord(data, { keepsId, keepsCount: keepsId }) : data
+  }
   try {
     if (next === 0 && (await target.tail({ signal })).token != null) {
       throw new InvalidArgumentError(

@@ -2,7 +2,7 @@
 import { InvalidArgumentError } from '../../../base/errors.js'
 import { bytesEqual, idOfRecord } from '../../../chain/index.js'
 import { partitionOfRecord, partitionOfSequence } from '../../../chain/records/partitioner.js'
-import { asStored, bytesFor } from '../../../client/write/block-data.js'
+import { asStored, bytesFor, isRecordData } from '../../../client/write/block-data.js'
 import { copiedRecord } from '../../../client/write/copied-record.js'
 import { changedCopyOf, untypedDataOf } from '../../../client/write/typed-values.js'
 import type { Settings } from '../../../chain/index.js'
@@ -63,8 +63,9 @@ export function routeInto (
     if (mapped == null) {
       return undefined
     }
-    if (source.settings.content === 'records' && isDataOf(block, mapped)) {
-      mapped = wholeRecordOf(block, source, target)
+    if (source.settings.content === 'records') {
+      checkNotWrapped(mapped, block, source)
+      mapped = isDataOf(block, mapped) ? wholeRecordOf(block, source, target) : mapped
     }
     if (schemas.target != null && map != null) {
       mapped = untypedDataOf(schemas.target, mapped, content)
@@ -136,9 +137,18 @@ function typedCopyOf (
 }
 
 /** Returns true if a map has returned `block.data` unchanged. */
-function isDataOf ({ data }: StreamBlock, mapped: BlockData): boolean {
+function isDataOf ({ data }: StreamBlock, mapped: unknown): boolean {
   return ArrayBuffer.isView(mapped) && mapped.buffer === data.buffer && mapped.byteOffset === data.byteOffset &&
     mapped.byteLength === data.byteLength
+}
+
+/** @throws {InvalidArgumentError} if a map has taken a whole encoded record for that record's value */
+function checkNotWrapped (mapped: BlockData, block: StreamBlock, { settings: source }: Described): void {
+  if (isRecordData(mapped) && isDataOf(block, mapped.value)) {
+    throw new InvalidArgumentError(
+      `the map returned a record of ${source.name} in its encoded form as a value, with its key and its headers: use block.bytes() instead of block.data`
+    )
+  }
 }
 
 /**
@@ -150,7 +160,7 @@ function wholeRecordOf (block: StreamBlock, { settings: source }: Described, tar
   const { name, content } = target.settings
   if (content !== 'records') {
     throw new InvalidArgumentError(
-      `the map returned a record of ${source.name} in its encoded form, and ${name} is a stream of bytes: return block.record().value`
+      `the map returned a record of ${source.name} in its encoded form, and ${name} is a stream of bytes: return block.bytes()`
     )
   }
 

@@ -2,7 +2,7 @@
 // in, and may do only what they need. Each writes records and reads them in a group, and then continues in a second
 // process.
 //
-//   npm run check -- kafka clients [NAME...]    [default: all that are installed]
+//   npm run check -- kafka clients [NAME...]    [default: all that are installed. A named client must be installed]
 //
 // On Debian, the packages are kcat, python3-confluent-kafka, golang-github-shopify-sarama-dev with golang-go,
 // rsyslog-kafka, syslog-ng-mod-rdkafka and tshark. For Java, set CLASSPATH to kafka-clients and its dependencies.
@@ -170,7 +170,8 @@ try {
   await rm(folder, { recursive: true })
 }
 console.table(results)
-process.exitCode = results.some(({ result }) => result === 'failed') ? 1 : 0
+const accepted = names.length > 0 ? ['ok'] : ['ok', 'not installed']
+process.exitCode = results.every(({ result }) => accepted.includes(result)) ? 0 : 1
 
 /** Runs a command of the shell in the folder, where clients trust the nodes' certificate, and returns its output. */
 async function shell (command: string): Promise<string> {

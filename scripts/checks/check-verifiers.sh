@@ -11,14 +11,14 @@ packages=(litetlog sigsum-go)
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT
 
-skip() {
-  echo "skipped: $1"
-  exit 0
+fail() {
+  echo "The check could not run: $1" >&2
+  exit 2
 }
 
-command -v apt-get > /dev/null || skip 'the verifiers are Debian packages, and this machine has no apt-get'
+command -v apt-get > /dev/null || fail 'the verifiers are Debian packages, and this machine has no apt-get'
 mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Label: Debian' | sed -n 1p)
-[ -n "$mirror" ] || skip 'apt knows no Debian mirror. On Debian, run apt-get update first'
+[ -n "$mirror" ] || fail 'apt knows no Debian mirror. On Debian, run apt-get update first'
 
 mkdir -p "$folder/lists/partial" "$folder/cache" "$folder/sources"
 echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $mirror $suite main" > "$folder/sources.list"
@@ -27,7 +27,7 @@ apt=(
   -o "Dir::State::Lists=$folder/lists" -o "Dir::Cache=$folder/cache" -o "APT::Sandbox::User=$(id -un)"
 )
 (cd "$folder" && "${apt[@]}" update && "${apt[@]}" download "${packages[@]}") ||
-  skip "could not download ${packages[*]} from Debian's archive"
+  fail "could not download ${packages[*]} from Debian's archive"
 for package in "$folder"/*.deb; do
   dpkg-deb --extract "$package" "$folder/root"
 done

@@ -135,7 +135,7 @@ describe('partitions on nodes', () => {
   })
 
   it('are sealed with the new count, and then reject new frames that were routed by the old one', async () => {
-    const [first, second] = await create('fenced', 2)
+    const [first, second] = await create('fenced', 2, { content: 'bytes' })
     const append = async (sequence: number, partitions?: number): Promise<unknown> => {
       const builder = new FrameBuilder({ producer: producerIdOf(peer.peerId, 'writer'), sequence })
       builder.add(Buffer.from('data'))

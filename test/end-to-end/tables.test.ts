@@ -313,7 +313,7 @@ describe('keys', () => {
           words
         )
       }
-      expect(await failureOf((await create({ keyIndex: false })).alter({ keyIndex: true })))
+      expect(await failureOf((await create({ content: 'bytes', keyIndex: false })).alter({ keyIndex: true })))
         .to.be.instanceOf(InvalidDescriptorError)
       expect((await stream.tail()).end).to.equal(0)
     })

@@ -124,7 +124,7 @@ describe('transactions', () => {
           [TooLargeError, tx => tx.append(large, new Uint8Array(BLOCK_BYTES_MAX + 1))],
           [TooLargeError, tx => Array.from({ length: 5 }, () => tx.append(large, new Uint8Array(1_000_000)))],
           [InvalidArgumentError, tx => tx.append(first, { value: 'x' }, { expectTail: 'empty' } as never)],
-          [InvalidArgumentError, tx => tx.append(first, 'no record')],
+          [InvalidArgumentError, tx => tx.append(first, { item: 'no record' } as never)],
           [InvalidArgumentError, tx => Array.from({ length: 65_537 }, () => tx.append(large, ''))],
           [InvalidArgumentError, tx => tx.append(internal, 'x')]
         ] satisfies Array<[unknown, (tx: Transaction) => unknown]>

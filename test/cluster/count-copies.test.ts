@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { replicasOf } from '../../src/features/kafka/topics/replicas.js'
-import { countCopies } from '../../src/cluster/census/count-copies.js'
+import { countCopies, isConfirmed } from '../../src/cluster/census/count-copies.js'
 import type { Shard } from '../../src/chain/index.js'
 import type { CopyCount, StreamInventory } from '../../src/protocols/redundancy/redundancy.pb.js'
 import type { CountedStream } from '../../src/cluster/census/count-copies.js'
@@ -9,6 +9,7 @@ import type { CountedStream } from '../../src/cluster/census/count-copies.js'
 const node = (peerId: string): Shard => ({ peerId, incarnation: peerId, zone: peerId[0]! })
 const MEMBERS = ['a1', 'a2', 'b1', 'b2', 'c1', 'c2'].map(node)
 const NEWEST = { number: 10, baseHeight: 1_000, shards: ['a1', 'b1', 'c1'].map(node), replication: 3 }
+const FOLLOWER = { number: 10, end: 1_060, epoch: 1, isMaster: false }
 /** the inventory of a shard of the open segment that has everything */
 const COMPLETE: StreamInventory = {
   stream: 'orders',
@@ -16,8 +17,9 @@ const COMPLETE: StreamInventory = {
   firstKept: 0,
   settledEnd: 1_050,
   sealed: [{ from: 0, to: 10 }],
-  open: [{ number: 10, end: 1_060 }],
-  hasMoved: false
+  open: [FOLLOWER],
+  hasMoved: false,
+  isSealing: false
 }
 
 type Inventories = Readonly<Record<string, Partial<StreamInventory> | undefined>>
@@ -50,8 +52,8 @@ describe('the count of copies', () => {
   it('leaves out a shard that lacks settled blocks, and includes one that only lacks the latest', () => {
     const inventories = {
       a1: {},
-      b1: { open: [{ number: 10, end: 1_049 }] },
-      c1: { open: [{ number: 10, end: 1_050 }] }
+      b1: { open: [{ ...FOLLOWER, end: 1_049 }] },
+      c1: { open: [{ ...FOLLOWER, end: 1_050 }] }
     }
     const { copies, nodes } = count(inventories)
 
@@ -150,7 +152,7 @@ describe("Kafka's replicas in sync", () => {
     }).inSync
 
   it('leave out a replica that lags, although its node is up', () => {
-    const inventories = { a1: {}, b1: {}, c1: { open: [{ number: 10, end: 1_000 }] } }
+    const inventories = { a1: {}, b1: {}, c1: { open: [{ ...FOLLOWER, end: 1_000 }] } }
 
     expect(inSyncBy(inventories)).to.deep.equal(['b1', 'a1'])
     expect(inSyncBy(inventories, ['a1', 'b1', 'c1'])).to.deep.equal(['a1', 'b1'])
@@ -163,5 +165,38 @@ describe("Kafka's replicas in sync", () => {
 
   it('are only the leader as long as nothing was counted', () => {
     expect(inSyncBy(undefined)).to.deep.equal(['b1'])
+  })
+})
+
+describe("a stream's confirmation that it doesn't need a node", () => {
+  const master = { open: [{ ...FOLLOWER, isMaster: true }] }
+  const confirms = (inventories: Inventories, leaving = ['c2']): boolean => isConfirmed(counted(inventories), leaving)
+
+  it('takes its master and a majority of its shards', () => {
+    expect(confirms({ a1: master, b1: {} })).to.equal(true)
+    expect(confirms({ a1: master })).to.equal(false)
+    expect(confirms({ a1: {}, b1: {} })).to.equal(false)
+  })
+
+  it("isn't given by a former master", () => {
+    expect(confirms({ a1: master, b1: { open: [{ ...FOLLOWER, epoch: 2 }] } })).to.equal(false)
+  })
+
+  it("isn't given before a shard has opened the newest segment", () => {
+    expect(confirms({ a1: { open: [] }, b1: { open: [] }, c1: { open: [] } })).to.equal(false)
+  })
+
+  it("isn't given during a seal, even if that seal is committed", () => {
+    expect(confirms({ a1: { ...master, isSealing: true }, b1: {}, c1: {} })).to.equal(false)
+    expect(confirms({ a1: { sealed: [{ from: 0, to: 11 }], open: [], isSealing: true } })).to.equal(false)
+  })
+
+  it("isn't given if no majority of its shards would stay", () => {
+    expect(confirms({ a1: master, b1: {}, c1: {} }, ['b1'])).to.equal(true)
+    expect(confirms({ a1: master, b1: {}, c1: {} }, ['b1', 'c1'])).to.equal(false)
+  })
+
+  it('takes only a copy of the last segment if the stream is locked', () => {
+    expect(confirms({ a2: { sealed: [{ from: 0, to: 11 }], open: [] } })).to.equal(true)
   })
 })

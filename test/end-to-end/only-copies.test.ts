@@ -217,7 +217,7 @@ describe('a node with the only copy of a stream', () => {
     })
   }
 
-  it("doesn't move the stream to a drained node, although it is cut off from the catalog", async () => {
+  it("prevents the removal of a drained node while it is cut off, because it may move the stream there", async () => {
     await start(6, {})
     const orders = await client.createStream('orders', { content: 'bytes', replication: 1 })
     await assign(orders, [4])
@@ -233,24 +233,16 @@ describe('a node with the only copy of a stream', () => {
     await cluster.startNode(5)
     await client.cluster.drain(peerOf(5))
     await cluster.sleep(20_000)
-    // The drained node would pass the stream on after a moment, but it is removed first.
-    const { peers } = cluster.world.machines[5]!.life!.core!.runtime
-    peers.reserve = async () => {
-      throw new Error('The drained node is slow')
-    }
-    const catalog = client.admin[2]
-    const command = catalog.command.bind(catalog)
-    catalog.command = async (change, signal) => {
-      network.heal(peerOf(4), peerOf(5))
-      network.heal(peerOf(5), peerOf(4))
-      await cluster.sleep(5_000)
-      await orders.append('two')
-      return await command(change, signal)
-    }
 
+    const failure = await failureOf(client.cluster.remove(peerOf(5)))
+    expect(failure).to.have.property('name', 'NodeNeededError')
+    expect(failure).to.have.property('message').that.includes('orders has').and.includes('no answer from node-5')
+
+    network.healAll()
+    await eventually('the node has drained', async () => (await client.cluster.needed(peerOf(5))).length === 0)
     await client.cluster.remove(peerOf(5))
     cluster.killNode(5)
-    network.healAll()
+    await orders.append('two')
     const blocks = await collect(orders.stream({ follow: false }))
     expect(blocks.map(block => block.text())).to.deep.equal(['one', 'two'])
   })
@@ -300,13 +292,14 @@ describe('a node with the only copy of a stream', () => {
     return orders
   }
 
-  it("can be removed before the stream's next node has opened the next segment", async () => {
+  it("is only removed with acceptLoss before the stream's next node has opened the next segment", async () => {
     const orders = await startWithFailingSuccessor()
     await assign(orders, [3])
     await client.admin[2].command({ shardsAssigned: { streamId: idToHash(orders.id), peers: [peerOf(1)] } })
     await client.cluster.drain(peerOf(4))
     await cluster.sleep(10_000)
-    await client.cluster.remove(peerOf(4))
+    expect(await failureOf(client.cluster.remove(peerOf(4)))).to.have.property('name', 'NodeNeededError')
+    await client.cluster.remove(peerOf(4), { acceptLoss: true })
     cluster.killNode(4)
     await cluster.startNode(3)
 

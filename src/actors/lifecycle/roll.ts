@@ -10,7 +10,6 @@ import { decodeOpenProof } from '../../protocols/open/codec.js'
 import { successorOpenProof } from './open-proof.js'
 import type { Clock } from '../../base/clock.js'
 import type { Certificate, SegmentId, StreamId } from '../../chain/index.js'
-import type { KnownSegment } from '../../protocols/directory/seal-walk.js'
 import type { OpenProof, OpenRequest } from '../../protocols/open/service.js'
 import type { SegmentStore, ShardRecord, Storage } from '../../storage/segment-store.js'
 import type { Logger } from '../../base/log.js'
@@ -63,16 +62,10 @@ export interface RollManager {
 export class Roll {
   readonly #options: RollOptions
   readonly #manager: RollManager
-  readonly #handovers = new Set<KnownSegment>()
 
   constructor (options: RollOptions, manager: RollManager) {
     this.#options = options
     this.#manager = manager
-  }
-
-  /** the next segments on other nodes that this node is opening, until one of their shards has confirmed that */
-  get handovers (): ReadonlySet<KnownSegment> {
-    return this.#handovers
   }
 
   /**
@@ -129,9 +122,7 @@ export class Roll {
     const isHere = successor.shards.some(shard => shard.peerId === self && shard.incarnation === storage.incarnation)
     // the other nodes open their shards at the same time as this one, because writers wait for a majority
     const opening = isHere ? manager.open(request) : undefined
-    const handover = { stream, segment, descriptor: successor }
     if (!isHere) {
-      this.#handovers.add(handover)
       clock.after(WRITERS_WAIT_MS, () => {
         onMoved?.(master)
       })
@@ -146,15 +137,12 @@ export class Roll {
         successor.shards.filter(({ peerId }) => peerId !== self).map(async ({ peerId }) => {
           const isOver = (): boolean =>
             manager.isOver(segment, stream, successor.number) || !peers.cells().some(member => member.peerId === peerId)
-          if (await this.#openAt(peerId, request, isOver)) {
-            this.#handovers.delete(handover) // An open shard opens the other shards.
-          }
+          await this.#openAt(peerId, request, isOver)
           if (!isHere && peerId === master) {
             onMoved?.(master)
           }
         })
       )
-      this.#handovers.delete(handover)
     })())
 
     try {
@@ -208,24 +196,23 @@ export class Roll {
     this.#manager.onSealed(owner, sealed)
   }
 
-  /** Sends Open until the peer has answered, or until a retry is useless. Returns true if the peer has answered. */
-  async #openAt (peerId: string, request: OpenRequest, isOver: () => boolean): Promise<boolean> {
+  /** Sends Open until the peer has answered, or until a retry is useless. */
+  async #openAt (peerId: string, request: OpenRequest, isOver: () => boolean): Promise<void> {
     const { peers, clock, log } = this.#options
     const { signal } = this.#manager
 
-    return await retry(async () => {
+    await retry(async () => {
       if (signal.aborted || isOver()) {
-        return false
+        return
       }
       await withTimeout(clock, OPEN_TIMEOUT_MS, signal, async limited => await peers.open(peerId, request, limited))
-      return true
     }, {
       ...RETRY,
       clock,
       signal,
       isFinal: isGone,
       onFailure: err => log.trace('%s has not opened %s yet: %e', peerId, request.segment, err)
-    }).catch(() => false)
+    }).catch(() => {/* the segment is gone, or this node stops */})
   }
 }
 

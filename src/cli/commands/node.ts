@@ -12,7 +12,7 @@ import { expiresOption } from '../options/ticket-options.js'
 import { UnfinishedError } from '../output/unfinished-error.js'
 import { UsageError } from '../syntax/usage-error.js'
 import { compareSegments } from '../output/segment-order.js'
-import type { Client, StopOptions } from '../../api/surface.js'
+import type { Client, NeededSegment, StopOptions } from '../../api/surface.js'
 import type { ClusterContext } from '../command.js'
 import type { Output } from '../output/terminal.js'
 import type { Syntax } from '../syntax/syntax.js'
@@ -224,19 +224,24 @@ async function canStop (client: Client, peerId: string, options: StopOptions, ou
   await output.result({ node: peerId, canStop: true, obstacles }, `${output.named(peerId)} can be stopped now`)
 }
 
+function whyNeeded ({ segment, isOpen, copies, wanted, unanswered = [] }: NeededSegment, output: Output): string {
+  if (isOpen) {
+    return 'open, with a shard on this node'
+  }
+  const why = segment == null && copies > 0
+    ? 'not confirmed by the stream'
+    : `${copies} of ${formatCount(wanted, 'copy', 'copies')} on other nodes`
+
+  return unanswered.length === 0 ? why : `${why}, no answer from ${output.named(unanswered.join(', '))}`
+}
+
 async function showNode (client: Client, peerId: string, signal: AbortSignal, output: Output): Promise<void> {
   const { needed, segments, bytes, statements } = await client.cluster.holdings(peerId, { signal })
   const node = (await client.cluster.cells({ signal })).find(node => node.peerId === peerId)
   const table = makeTable(['needed for', 'segment', 'size', 'why'])
-  for (const { name, number, isOpen, copies, wanted, bytes } of [...needed].sort(compareSegments)) {
-    table.push([
-      name,
-      number,
-      bytes === 0 ? '?' : formatSize(bytes),
-      isOpen
-        ? 'open, with a shard on this node'
-        : `${copies} of ${formatCount(wanted, 'copy', 'copies')} on other nodes`
-    ])
+  for (const segment of [...needed].sort(compareSegments)) {
+    const { name, number, bytes } = segment
+    table.push([name, number, bytes === 0 ? '?' : formatSize(bytes), whyNeeded(segment, output)])
   }
   const missing = needed.reduce((sum, { bytes }) => sum + bytes, 0)
   const state = `${output.named(peerId)} is ${node?.connected === true ? 'up' : 'down'}${

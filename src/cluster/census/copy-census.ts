@@ -4,17 +4,19 @@
  * counts as missing, never as safe.
  */
 import { withTimeout } from '../../base/deadline.js'
+import { BusyError } from '../../base/errors.js'
 import { COUNTED_MAX } from '../../chain/pb/options.pb.js'
 import { dialCalls } from '../../protocols/wire/calls.js'
 import { REDUNDANCY } from '../../protocols/redundancy/calls.js'
-import { countCopies, isEndKnown } from './count-copies.js'
+import { countCopies, isConfirmed, silentShardsOf } from './count-copies.js'
 import { inventoryOf, newestListedOf } from './inventory.js'
-import type { Shard, StreamId } from '../../chain/index.js'
+import type { Height, Shard, StreamId } from '../../chain/index.js'
 import type { DialerOf } from '../../protocols/wire/calls.js'
 import type {
   CensusPage,
   CopyCount,
   CountWithoutRequest,
+  InventoryRequest,
   StreamInventory
 } from '../../protocols/redundancy/redundancy.pb.js'
 import type { Answer, CountedStream } from './count-copies.js'
@@ -28,6 +30,8 @@ import type { Logger } from '../../base/log.js'
 
 /** how long a node may take to report which segments it has, in ms. After that, its copies don't count */
 const ASK_TIMEOUT_MS = 2_000
+/** how long a node waits for a drain that it hasn't read yet, in ms. It leaves time for the answer */
+const DRAIN_WAIT_MS = 1_000
 
 export interface CopyCensusOptions extends InventoryOptions {
   /** peer id of this node */
@@ -41,6 +45,7 @@ export interface CopyCensusOptions extends InventoryOptions {
     | 'isLockOrdered'
     | 'ownNameOf'
     | 'predatesRestore'
+    | 'reached'
     | 'whyGone'
   >
   readonly catalogStream: { catchUp(): Promise<void> }
@@ -58,6 +63,14 @@ interface Tally extends CountedStream {
   readonly answers: Answer[]
   /** peer ids of the nodes that were asked */
   readonly asked: Set<string>
+}
+
+/** What the requests of one count share. */
+interface Round {
+  /** peer ids of the nodes that have failed to answer */
+  readonly silent: Set<string>
+  /** the height in the catalog that a node must have applied before it answers */
+  readonly drain?: Height | undefined
 }
 
 /** A stream, and its companion if it has one. */
@@ -83,13 +96,13 @@ export class CopyCensus {
     const { members } = this.#options
     const subjects = [...new Set(streams)].flatMap(stream => this.#subjectOf(stream) ?? [])
     const countOf = ({ own, companion }: Subject): CopyCount => countCopies(own, companion, members.cells())
-    const silent = new Set<string>()
+    const round = { silent: new Set<string>() }
 
     // Usually the shards of the newest segment have everything, so the other nodes aren't asked.
-    await this.#ask(subjects, subject => this.#likelyHoldersOf(subject), silent)
+    await this.#ask(subjects, subject => this.#likelyHoldersOf(subject), round)
     const first = new Map(subjects.map(subject => [subject, countOf(subject)]))
     const doubtful = new Set([...first].filter(([, count]) => isAtRisk(count)).map(([subject]) => subject))
-    await this.#askAll([...doubtful], silent)
+    await this.#askAll([...doubtful], round)
 
     return [...first].map(([subject, count]) => doubtful.has(subject) ? countOf(subject) : count)
   }
@@ -97,22 +110,27 @@ export class CopyCensus {
   /**
    * Like `count`, as if a node were gone with all its cells. A count's `nodes` still has what they have. A companion
    * isn't counted with its stream. All cells are asked, because the caller decides whose copies count, and how many it
-   * needs. A stream whose end isn't known has no `copies`, because any node that is down may have a later segment.
+   * needs.
+   *
+   * @param drain - the height at which the node's drain began. Nodes that haven't read that far count as silent
    */
-  async countWithout (node: string, streams: readonly StreamId[]): Promise<CopyCount[]> {
+  async countWithout (node: string, streams: readonly StreamId[], drain?: Height): Promise<CopyCount[]> {
     const tallies = streams.flatMap(stream => this.#tallyOf(stream) ?? [])
-    await this.#askAll(tallies.map(own => ({ own, companion: undefined })), new Set())
+    await this.#askAll(tallies.map(own => ({ own, companion: undefined })), { silent: new Set(), drain })
     const members = this.#options.members.cells()
     const leaving = this.#cellsOf(node)
 
     return tallies.map(tally => {
       const count = countCopies(tally, undefined, members, leaving)
-      return isEndKnown(tally) || this.#isUnrestored(tally.stream) ? count : { ...count, copies: 0 }
+      if (isConfirmed(tally, leaving) || this.#isUnrestored(tally.stream)) {
+        return count
+      }
+      return { ...count, isUnconfirmed: true, unanswered: silentShardsOf(tally).map(({ peerId }) => peerId) }
     })
   }
 
   /** Counts one page of all streams without a node. @throws if the catalog can't be read to its end */
-  async pageWithout ({ node, after = '' }: CountWithoutRequest): Promise<CensusPage> {
+  async pageWithout ({ node, after = '', drain }: CountWithoutRequest): Promise<CensusPage> {
     const { catalog, catalogStream } = this.#options
     await catalogStream.catchUp()
     const later = [...catalog.allStreams.byId.keys()].filter(stream => stream > after).sort()
@@ -120,7 +138,7 @@ export class CopyCensus {
     const leaving = this.#cellsOf(node)
     const isGivenUp = ({ stream, copies, nodes }: CopyCount): boolean =>
       copies === 0 && nodes.every(({ peerId }) => !leaving.includes(peerId)) && this.#isUnrestored(stream)
-    const counts = await this.countWithout(node, page)
+    const counts = await this.countWithout(node, page, drain)
 
     return {
       counts: counts.filter(count => !isGivenUp(count)),
@@ -144,9 +162,22 @@ export class CopyCensus {
       .map(({ peerId }) => peerId)
   }
 
-  /** Returns the inventories of this node. */
-  inventories (streams: readonly StreamId[]): StreamInventory[] {
+  /** Returns the inventories of this node. @throws {BusyError} if it doesn't read the drain in time */
+  async inventories ({ streams, drain }: InventoryRequest): Promise<StreamInventory[]> {
+    if (drain != null) {
+      await this.#checkHasRead(drain)
+    }
+
     return streams.flatMap(stream => inventoryOf(stream, this.#options) ?? [])
+  }
+
+  async #checkHasRead (drain: Height): Promise<void> {
+    const { catalog, members } = this.#options
+    // Seals are checked against the member list, which follows the catalog a moment later.
+    const hasRead = await catalog.reached(drain, DRAIN_WAIT_MS).then(() => members.asOf > drain, () => false)
+    if (!hasRead) {
+      throw new BusyError(`This node hasn't read a drain at height ${drain} of the catalog yet`)
+    }
   }
 
   #subjectOf (stream: StreamId): Subject | undefined {
@@ -179,13 +210,11 @@ export class CopyCensus {
   /**
    * Asks the nodes that `peersOf` returns which segments of each subject they have, and adds their answers to the
    * subject's tallies.
-   *
-   * @param silent - collects the nodes that have failed to answer
    */
   async #ask (
     subjects: readonly Subject[],
     peersOf: (subject: Subject) => readonly string[],
-    silent: Set<string>
+    { silent, drain }: Round
   ): Promise<void> {
     const byPeer = new Map<string, Tally[]>()
     for (const subject of subjects) {
@@ -202,19 +231,19 @@ export class CopyCensus {
     }
 
     await Promise.all([...byPeer].map(async ([peer, tallies]) => {
-      await this.#askNode(peer, tallies).catch((err: unknown) => {
+      await this.#askNode(peer, tallies, drain).catch((err: unknown) => {
         silent.add(peer)
         this.#options.log('could not count the copies on %s: %e', peer, err)
       })
     }))
   }
 
-  async #askAll (subjects: readonly Subject[], silent: Set<string>): Promise<void> {
+  async #askAll (subjects: readonly Subject[], round: Round): Promise<void> {
     const all = this.#options.members.cells().map(({ peerId }) => peerId)
-    await this.#ask(subjects, () => all, silent)
+    await this.#ask(subjects, () => all, round)
   }
 
-  async #askNode (peer: string, tallies: readonly Tally[]): Promise<void> {
+  async #askNode (peer: string, tallies: readonly Tally[], drain: Height | undefined): Promise<void> {
     const node = this.#nodeOf(peer)
     if (node == null) {
       return
@@ -222,7 +251,7 @@ export class CopyCensus {
 
     for (let from = 0; from < tallies.length; from += COUNTED_MAX) {
       const page = tallies.slice(from, from + COUNTED_MAX)
-      const inventories = await this.#inventoriesAt(peer, page.map(({ stream }) => stream))
+      const inventories = await this.#inventoriesAt(peer, { streams: page.map(({ stream }) => stream), drain })
       const byStream = new Map(inventories.map(inventory => [inventory.stream, inventory]))
       for (const { stream, answers } of page) {
         answers.push({ node, inventory: byStream.get(stream) })
@@ -242,10 +271,10 @@ export class CopyCensus {
     return { peerId, zone, incarnation: incarnation ?? '' }
   }
 
-  async #inventoriesAt (peerId: string, streams: readonly StreamId[]): Promise<readonly StreamInventory[]> {
+  async #inventoriesAt (peerId: string, request: InventoryRequest): Promise<readonly StreamInventory[]> {
     const { self, addressesOf, clock } = this.#options
     if (peerId === self) {
-      return this.inventories(streams)
+      return await this.inventories(request)
     }
     const peer = { peerId, addresses: addressesOf(peerId) }
 
@@ -253,7 +282,7 @@ export class CopyCensus {
       clock,
       ASK_TIMEOUT_MS,
       undefined,
-      async signal => await this.#calls.inventory(peer, streams, signal)
+      async signal => await this.#calls.inventory(peer, request, signal)
     )
   }
 }

@@ -75,8 +75,8 @@ export function countCopies (
   leaving: readonly string[] = []
 ): CopyCount {
   const { stream, name, answers } = counted
-  const own = surveyOf(counted, leaving)
-  const survivors = companion && surveyOf(companion, leaving)
+  const own = surveyOf(counted)
+  const survivors = companion && surveyOf(companion)
   const runs = [...runsOf(own), ...survivors == null ? [] : runsOf(survivors)]
     .map(run => ({ ...run, nodes: run.nodes.filter(({ peerId }) => !leaving.includes(peerId)) }))
     .map(run => oncePerNode(run, members))
@@ -102,17 +102,34 @@ export function countCopies (
 }
 
 /**
- * Returns true if the stream can't have a later segment than the answers name. Otherwise the silent shards may have
- * sealed the newest one, and the stream may have continued on any node.
+ * Returns true if the answers prove that a stream can continue without the leaving cells, and has no later segment. If
+ * the nodes have answered after reading the drain of these cells, the stream won't move there either: its master
+ * appends no such seal, and no former master can commit one.
  */
-export function isEndKnown (counted: CountedStream): boolean {
-  const { answers } = counted
-  const { number, shards } = newestOf(counted)
-  const silent = shards.filter(shard => !answers.some(({ node }) => isSameShard(shard, node)))
-  // A node that has a sealed segment knows its successor, so the newest one is only sealed in a locked stream.
-  const isLocked = answers.some(({ inventory }) => covers(inventory?.sealed ?? [], { from: number, to: number + 1 }))
+export function isConfirmed (counted: CountedStream, leaving: readonly string[]): boolean {
+  const { number, baseHeight, shards } = newestOf(counted)
+  const inventories = counted.answers.flatMap(({ inventory }) => inventory ?? [])
+  if (inventories.some(({ newest, isSealing }) => isSealing && newest.baseHeight === baseHeight)) {
+    return false
+  }
+  // A node that has finished a seal knows its successor, so the newest segment is only sealed in a locked stream.
+  if (inventories.some(({ sealed }) => covers(sealed, { from: number, to: number + 1 }))) {
+    return true
+  }
 
-  return isLocked || silent.length < majority(shards.length)
+  const open = inventories.filter(({ newest }) => newest.baseHeight === baseHeight)
+    .flatMap(inventory => inventory.open.filter(shard => shard.number === number))
+  const highestEpoch = Math.max(...open.map(({ epoch }) => epoch))
+  const hasMaster = open.some(({ epoch, isMaster }) => isMaster && epoch === highestEpoch)
+  const staying = shards.filter(({ peerId }) => !leaving.includes(peerId))
+  const quorum = majority(shards.length)
+
+  return hasMaster && silentShardsOf(counted).length < quorum && staying.length >= quorum
+}
+
+/** Returns the shards of a stream's newest segment whose nodes haven't answered, or have lost their data directory. */
+export function silentShardsOf (counted: CountedStream): Shard[] {
+  return newestOf(counted).shards.filter(shard => !counted.answers.some(({ node }) => isSameShard(shard, node)))
 }
 
 /** Heights decide, because a recovery uses the numbers of lost segments again, but never their heights. */
@@ -121,7 +138,7 @@ function newestOf ({ newest, answers }: CountedStream): NewestListed {
     .reduce((best, next) => next.baseHeight >= best.baseHeight ? next : best, newest)
 }
 
-function surveyOf (counted: CountedStream, leaving: readonly string[]): Survey {
+function surveyOf (counted: CountedStream): Survey {
   const { archivedBelow, answers } = counted
   const inventories = answers.flatMap(({ inventory }) => inventory ?? [])
   const newest = newestOf(counted)
@@ -133,16 +150,12 @@ function surveyOf (counted: CountedStream, leaving: readonly string[]): Survey {
   // Shards need a moment to open a new segment. So all shards of the newest segment count as having that segment, until
   // the segment has a committed block that is older than `LAG_MICROS_MAX`.
   const isNew = settledEnd <= newest.baseHeight && !inventories.some(({ sealed }) => covers(sealed, last))
-  // Only an open shard or the previous segment's file can open a shard. If that file needs no copies, the leaving node
-  // may have the last one.
-  const canOpen = leaving.length === 0 || newest.number === 0 || needed.from < newest.number ||
-    answers.some(answer => !leaving.includes(answer.node.peerId) && hasOpenShard(answer, newest.number))
 
   const holders = answers.map(({ node, inventory }): Holder => {
     const { sealed = [], open = [] } = inventory ?? {}
     const inSync = open.filter(({ end }) => end >= settledEnd).map(({ number }) => ({ from: number, to: number + 1 }))
     const ranges = [...sealed, ...inSync]
-    if (isNew && canOpen && newest.shards.some(shard => isSameShard(shard, node))) {
+    if (isNew && newest.shards.some(shard => isSameShard(shard, node))) {
       ranges.push(last)
     }
 
@@ -156,10 +169,6 @@ function surveyOf (counted: CountedStream, leaving: readonly string[]): Survey {
     holders: holders.filter(({ ranges }) => ranges.length > 0),
     hasMoved: inventories.some(({ hasMoved }) => hasMoved)
   }
-}
-
-function hasOpenShard ({ inventory }: Answer, number: number): boolean {
-  return inventory?.open.some(shard => shard.number === number) === true
 }
 
 /** Clips ranges to the range `limit`, sorts them, and merges those that overlap or touch. */

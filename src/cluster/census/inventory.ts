@@ -6,6 +6,7 @@ import type { NewestListed, OpenShard, StreamInventory } from '../../protocols/r
 import type { SegmentList } from '../../actors/sealed/segment-list.js'
 import type { SealedSegments } from '../../actors/sealed/sealed-segments.js'
 import type { ShardManager } from '../../actors/lifecycle/shard-manager.js'
+import type { StreamHeads } from '../../actors/sealed/stream-heads.js'
 import type { Clock } from '../../base/clock.js'
 
 /**
@@ -18,12 +19,13 @@ export interface InventoryOptions {
   readonly segments: SegmentList
   readonly sealedSegments: Pick<SealedSegments, 'held'>
   readonly shards: Pick<ShardManager, 'owner' | 'ownersOf'>
+  readonly heads: Pick<StreamHeads, 'isLocked'>
   readonly clock: Clock
 }
 
 /** Returns which segments of a stream this node has; undefined if this node knows no segment of the stream. */
 export function inventoryOf (stream: StreamId, options: InventoryOptions): StreamInventory | undefined {
-  const { segments, sealedSegments, shards } = options
+  const { segments, sealedSegments, shards, heads } = options
   const newest = segments.newest(stream)
   if (newest == null) {
     return undefined
@@ -37,9 +39,14 @@ export function inventoryOf (stream: StreamId, options: InventoryOptions): Strea
     if (hasSeal(owner)) {
       sealed.push({ from: number, to: number + 1 })
     } else if (!owner.stopped) {
-      open.push({ number, end: Math.min(owner.commitEnd, owner.durableEnd) })
+      const { epoch, role } = owner.status
+      const isMaster = role === 'master' && owner.isServed
+      open.push({ number, end: Math.min(owner.commitEnd, owner.durableEnd), epoch, isMaster })
     }
   }
+
+  const hasLastSeal = shards.ownersOf(stream)
+    .some(({ descriptor, status }) => descriptor.baseHeight === newest.baseHeight && status.sealAppended)
 
   return {
     stream,
@@ -48,7 +55,8 @@ export function inventoryOf (stream: StreamId, options: InventoryOptions): Strea
     settledEnd: settledEndOf(stream, options),
     sealed: joined(sealed.sort((a, b) => a.from - b.from)),
     open,
-    hasMoved: segments.hasMoved(stream)
+    hasMoved: segments.hasMoved(stream),
+    isSealing: hasLastSeal && !heads.isLocked(stream)
   }
 }
 

@@ -24,7 +24,7 @@ export function servedCensus ({ cluster, census, access, catalog, catalogStream 
   const isKnown = (stream: StreamId): boolean => catalog.allStreams.byId.has(stream) || catalog.isPurged(stream)
 
   return served(REDUNDANCY, {
-    inventory: async streams => census.inventories(streams),
+    inventory: async request => await census.inventories(request),
     async countCopies ({ streams, withCatalog }, caller) {
       // This node may be behind in the catalog, and a count without a stream would hide that the stream lacks copies.
       if (!streams.every(stream => stream === cluster || isKnown(stream))) {

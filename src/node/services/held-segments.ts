@@ -1,4 +1,3 @@
-import { successorOf } from '../../actors/lifecycle/open-proof.js'
 import { HELD_PAGE } from '../../chain/pb/options.pb.js'
 import { hostAmong, hostOf } from '../../base/members.js'
 import type { ShardManager } from '../../actors/lifecycle/shard-manager.js'
@@ -13,7 +12,7 @@ import type { StreamHeads } from '../../actors/sealed/stream-heads.js'
 import type { KnownSegment } from '../../protocols/directory/seal-walk.js'
 
 export interface HeldOptions {
-  readonly shards: Pick<ShardManager, 'handovers' | 'owner' | 'owners'>
+  readonly shards: Pick<ShardManager, 'owner'>
   readonly segments: SegmentList
   readonly sealedSegments: SealedSegments
   readonly heads: Pick<StreamHeads, 'of' | 'isLocked'>
@@ -33,11 +32,10 @@ export async function heldBy (
 ): Promise<HeldSegment[]> {
   const { catalog, storage, self } = options
   const listed = listedSegments(peer, after, options)
-  const coming = [...await plannedSegments(options), ...unlistedHeads(options)]
+  const coming = unlistedHeads(options)
     .filter(({ descriptor }) => hasShardOn(descriptor.shards, peer))
     .map(asOpen)
-  const leaving = peer === self ? unopenedSegments(options).map(asOpen) : []
-  const page = firstPageOf([...listed, ...coming, ...leaving].filter(({ segment }) => segment > after))
+  const page = firstPageOf([...listed, ...coming].filter(({ segment }) => segment > after))
 
   return await Promise.all(page.map(async held => ({
     ...held,
@@ -108,28 +106,6 @@ function listedSegments (
   }
 
   return found
-}
-
-/** Returns the segments that uncommitted seals name. They will need a majority of their shards. */
-async function plannedSegments ({ shards: manager, segments }: HeldOptions): Promise<KnownSegment[]> {
-  const sealing = [...manager.owners].filter(({ status: { sealAppended } }) => sealAppended)
-  const planned = await Promise.all(sealing.map(async ({ stream, store }) => {
-    const next = await successorOf(store)
-    return next == null || segments.get(next.segment) != null ? [] : [{ stream, ...next }]
-  }))
-
-  return planned.flat()
-}
-
-/**
- * Returns the segments on other nodes that only this node may be able to open. That takes the file of the previous
- * segment, and no other node copies that file once it is trimmed or archived. A locked stream has nothing left
- * to open.
- */
-function unopenedSegments ({ shards: manager, segments, heads }: HeldOptions): KnownSegment[] {
-  return [...manager.handovers].filter(({ stream, descriptor: { number } }) =>
-    number === segments.firstNeeded(stream) && !heads.isLocked(stream)
-  )
 }
 
 /** Returns the open segments of the streams of which this node lists nothing. */

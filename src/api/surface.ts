@@ -67,7 +67,6 @@ export type {
   KafkaDefaultsOptions,
   RemoveOptions,
   StopOptions,
-  ReplaceOptions,
   TicketOptions,
   UpgradeOptions
 } from '../client/admin/cluster.js'

@@ -341,7 +341,7 @@ describe("the catalog's state", () => {
       .to.deep.equal(['BusyError', undefined, 'NotAllowedError'])
 
     const ticket = (uses: number): CatalogCommand =>
-      signed(OPERATOR, { ticketIssued: { key: BOB, uses, until: START + SECOND, replaces: '' } })
+      signed(OPERATOR, { ticketIssued: { key: BOB, uses, until: START + SECOND } })
     expect(apply(state, ticket(1), grant(BOB, STRANGER, 'append', 'a')).map(err => err?.name)).to.deep.equal([
       undefined,
       undefined

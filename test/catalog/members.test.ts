@@ -42,8 +42,8 @@ const told = (
   zone,
   addresses: ['/dns/a/tcp/1']
 })
-const ticket = (uses = 1, until = START + 60 * SECOND, replaces = ''): CatalogCommand =>
-  signed(OPERATOR, { ticketIssued: { key: TICKET, uses, until, replaces } })
+const ticket = (uses = 1, until = START + 60 * SECOND): CatalogCommand =>
+  signed(OPERATOR, { ticketIssued: { key: TICKET, uses, until } })
 const admit = (author: string, peerId: string, incarnation?: string): CatalogCommand =>
   signed(author, { nodeAdmitted: { peerId, ...told(incarnation) } })
 const drain = (author: string, peerId: string): CatalogCommand => signed(author, { nodeDraining: { peerId } })
@@ -135,13 +135,6 @@ describe('the members of a cluster, in its catalog', () => {
         `4 pod-1-replaced-2 ${STRANGER} left draining ${OPERATOR}`
       ])
     })
-
-    it('that pass to the node of a replacing ticket, with number and zone', () => {
-      apply(state, ticket(1, START + 60 * SECOND, ALICE))
-      expect(apply(state, join(STRANGER, 'node-1'))[0]).to.be.instanceOf(InvalidArgumentError)
-      apply(state, join(STRANGER, ''))
-      expect(listed()).to.deep.equal([`1 node-1 ${NODE}`, `2 pod-1 ${STRANGER} left`])
-    })
   })
 
   it("are admitted by a ticket as often as it allows, and a retry doesn't count as a use", () => {
@@ -169,7 +162,7 @@ describe('the members of a cluster, in its catalog', () => {
     expect(
       apply(
         state,
-        signed(ALICE, { ticketIssued: { key: TICKET, uses: 1, until: START + SECOND, replaces: '' } })
+        signed(ALICE, { ticketIssued: { key: TICKET, uses: 1, until: START + SECOND } })
       )[0]
     ).to.be.instanceOf(NotAllowedError)
     expect(apply(state, ticket(0))[0]).to.be.instanceOf(InvalidArgumentError)
@@ -184,7 +177,7 @@ describe('the members of a cluster, in its catalog', () => {
     apply(
       state,
       grant(OPERATOR, ALICE, 'operate', '*'),
-      signed(ALICE, { ticketIssued: { key: TICKET, uses: 2, until: START + 60 * SECOND, replaces: '' } })
+      signed(ALICE, { ticketIssued: { key: TICKET, uses: 2, until: START + 60 * SECOND } })
     )
     expect(apply(state, admit(TICKET, STRANGER), revoke(OPERATOR, ALICE, '*'))).to.deep.equal([undefined, undefined])
     expect(apply(state, admit(TICKET, ALICE))[0]).to.be.instanceOf(InvalidArgumentError).with.property('message').that
@@ -267,25 +260,6 @@ describe('the members of a cluster, in its catalog', () => {
     expect(apply(state, admit(OPERATOR, ALICE))[0]).to.be.instanceOf(CatalogFullError)
   })
 
-  it('are replaced in one block by a node that joins with a replacement ticket', () => {
-    apply(state, ticket(), admit(TICKET, ALICE))
-    expect(apply(state, ticket(1, undefined, STRANGER))[0]).to.be.instanceOf(NodeNotFoundError)
-    expect(apply(state, ticket(2, undefined, ALICE))[0]).to.be.instanceOf(InvalidArgumentError)
-    apply(state, ticket(1, undefined, ALICE))
-    expect(names()).to.deep.equal([NODE, ALICE].sort())
-
-    expect(apply(state, admit(TICKET, STRANGER))).to.deep.equal([undefined])
-    expect(names()).to.deep.equal([NODE, STRANGER].sort())
-    expect(apply(state, admit(TICKET, ALICE))[0]).to.have.property('message').that.includes('was removed')
-  })
-
-  it('stay if they are resumed, even if another node was going to replace them', () => {
-    apply(state, ticket(), admit(TICKET, ALICE), drain(OPERATOR, ALICE), ticket(1, undefined, ALICE))
-    expect(apply(state, signed(OPERATOR, { nodeResumed: { peerId: ALICE } }), admit(TICKET, STRANGER))[1]).to.have
-      .property('message').that.includes('was resumed')
-    expect(names()).to.deep.equal([NODE, ALICE].sort())
-  })
-
   it("can't all drain: some node must take over their data", () => {
     apply(state, ticket(), admit(TICKET, ALICE), drain(OPERATOR, ALICE))
     expect(apply(state, remove(OPERATOR, NODE, 0))[0]).to.be.instanceOf(InvalidArgumentError).with.property('message')
@@ -364,7 +338,7 @@ function makeMembership (
     clusterFile: { nodes: [], asOf },
     host: { addresses: () => [] },
     storage: { incarnation: FOLDER },
-    catalogStream: { append: async () => 0, submit: async () => 0, catchUp: async () => {} },
+    catalogStream: { append: async () => 0, submit: async () => 0 },
     events,
     clock: new ManualClock(),
     log: memoryLog()

@@ -82,12 +82,7 @@ describe("a service's key, as the page on services sets it up", () => {
       () => nodes.forget(node),
       () => nodes.archive.enable(),
       () => nodes.archive.configureStream(events.id, { keepLocalMs: 0 }),
-      () => nodes.archive.discard(events.id),
-      async () => {
-        await cluster.stopNode(0) // Only a node that is down can be replaced.
-        await cluster.sleep(20_000)
-        await nodes.replace(node, { acceptLoss: true })
-      }
+      () => nodes.archive.discard(events.id)
     ]
     const notDenied: string[] = []
     for (const attack of attacks) {

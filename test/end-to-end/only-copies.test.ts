@@ -1,14 +1,11 @@
-/** A node that is down isn't removed without `acceptLoss` while it has the only copy of something. */
+/** A node isn't removed without `acceptLoss` while it has the only copy of something. */
 import { expect } from 'chai'
-import { idToHash, signCommand } from '../../src/chain/index.js'
-import { readTicket } from '../../src/client/admin/ticket.js'
+import { idToHash } from '../../src/chain/index.js'
 import { isPlacedOn } from '../../src/placement/holders.js'
-import { peerIdOf } from '../../src/transport/keys.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { collect } from '../cluster/keyed-records.js'
 import { restoredCluster } from '../cluster/restored-cluster.js'
 import { VirtualCluster } from '../cluster/virtual-cluster.js'
-import type { Signer } from '../../src/chain/index.js'
 import type { Client, Stream } from '../../src/api/surface.js'
 import type { VirtualOptions } from '../cluster/virtual-cluster.js'
 
@@ -389,55 +386,5 @@ describe('a node with the only copy of a stream', () => {
 
     const needed = await client.cluster.needed(peerOf(4))
     expect(needed.map(({ name }) => name)).not.to.include('orders')
-  })
-
-  /** Returns the command with which a new node joins. */
-  async function admissionBy (signer: Signer): Promise<Uint8Array> {
-    const { clock } = cluster.time
-    const place = { peerId: peerIdOf(cluster.newKey()), name: '', zone: '', addresses: [] }
-
-    return await signCommand(
-      { nodeAdmitted: { ...place, incarnation: new Uint8Array(16) } },
-      { cluster: cluster.file.cluster, signer, nonce: clock.randomHex(16), issuedAt: clock.nowMicros() }
-    )
-  }
-
-  it("isn't replaced while it runs again, even if it can't void the ticket", async () => {
-    await start(4, {})
-    cluster.killNode(3)
-    await cluster.sleep(3_000)
-    const { signer } = readTicket(await client.cluster.replace(peerOf(3)))
-    await cluster.startNode(3)
-    cluster.world.machines[3]!.life!.core!.runtime.catalogStream.submit = async () => {
-      throw new Error('The node is too slow to void the ticket')
-    }
-    await cluster.sleep(3_000)
-
-    const { admin } = cluster.world.machines[0]!.life!.core!.runtime.services
-    const admission = await admissionBy(signer)
-    const admit = async (): Promise<unknown> => await cluster.time.within('a join', admin.command(admission, peerOf(0)))
-    expect(await failureOf(admit())).to.have.property('name', 'BusyError')
-
-    await client.cluster.drain(peerOf(3))
-    await admit()
-    expect((await client.cluster.nodes()).map(({ peerId }) => peerId)).not.to.include(peerOf(3))
-  })
-
-  it("isn't replaced by a ticket from before its return", async () => {
-    await start(4, {})
-    cluster.killNode(3)
-    await cluster.sleep(3_000)
-    const { signer } = readTicket(await client.cluster.replace(peerOf(3)))
-    await cluster.startNode(3)
-    await cluster.sleep(5_000)
-    const orders = await client.createStream('orders', { content: 'bytes', replication: 1 })
-    await assign(orders, [3])
-    await orders.append('only there')
-    await cluster.stopNode(3)
-
-    const { catalogStream, clock } = cluster.world.machines[0]!.life!.core!.runtime
-    await catalogStream.append(await admissionBy(signer), clock.timeout(5_000))
-    await cluster.sleep(1_000)
-    expect((await client.cluster.nodes()).map(({ peerId }) => peerId)).to.have.members([0, 1, 2, 3].map(peerOf))
   })
 })

@@ -276,7 +276,6 @@ describe('nodes with cells', () => {
     expect(await failureOf(client.cluster.drain('node-4.1'))).to.have.property('name', 'InvalidArgumentError')
     await client.cluster.drain('node-4')
     await eventually('it has drained', async () => (await client.cluster.needed('node-4')).length === 0, SETTLE_MS)
-    await client.cluster.withdraw(await client.cluster.replace('node-4'))
     await client.cluster.remove('node-4')
     cluster.killNode(3)
     await client.cluster.forget('node-4')

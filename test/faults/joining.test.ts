@@ -125,8 +125,8 @@ describe('a cluster that grows and shrinks', () => {
     await eventually('the catalog has three shards', async () => await shardsOf('catalog') === 3)
   })
 
-  it('lists what is lost with a permanently failed node, and removes it once that is accepted', async () => {
-    const [, kept, lost] = nodes
+  it('lists what is lost with a permanently failed node', async () => {
+    const [, , lost] = nodes
     const only = await onlyAt(lost!)
     await only.append('nowhere else')
     await lost!.stop()
@@ -135,15 +135,11 @@ describe('a cluster that grows and shrinks', () => {
     expect(refused).to.be.instanceOf(NodeLossError).with.property('message').that.includes(
       `${only.name} segment 0 is open there`
     )
-    expect(await failure(operator.cluster.replace(lost!.peerId))).to.be.instanceOf(NodeLossError)
-    expect(await failure(operator.cluster.replace(kept!.peerId))).to.be.instanceOf(InvalidArgumentError).with.property(
-      'message'
-    ).that.includes('is up')
   })
 
   it('replaces a permanently failed node with another one', async () => {
     const [, , lost] = nodes
-    const ticket = await operator.cluster.replace(lost!.peerId, { acceptLoss: true })
+    const ticket = await operator.cluster.ticket()
     // the catalog has moved onto more nodes since
     expect(readTicket(ticket).checkpoint?.number).to.be.above(0)
     const catalog = await operator.cluster.catalog()
@@ -165,6 +161,7 @@ describe('a cluster that grows and shrinks', () => {
     )
 
     await start(3, ticket)
+    await operator.cluster.remove(lost!.peerId, { force: true, acceptLoss: true })
     nodes.splice(nodes.indexOf(lost!), 1)
     expect((await operator.cluster.nodes()).map(({ peerId }) => peerId)).to.have.members(
       nodes.map(({ peerId }) => peerId)

@@ -10,6 +10,7 @@ import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { NodeProcess } from '../../../src/cli/testnet/node-process.js'
 import { connect } from '../../../src/api/connect.js'
+import { BusyError } from '../../../src/base/errors.js'
 import { loadKey, OPERATOR_KEY_FILE } from '../../../src/transport/keys.js'
 import { Dice } from './dice.js'
 import { startedInside } from './inside-options.js'
@@ -196,11 +197,17 @@ class Churn implements Changing {
 
   async #replace (): Promise<Change> {
     const node = await this.#killPermanently()
-    const ticket = await this.#taken(
-      `replacing ${node.name}`,
-      async () => await this.operator.cluster.replace(node.peerId)
+    const { name: place } = await this.#taken(
+      `finding ${node.name}`,
+      async () => (await this.operator.cluster.nodes()).find(({ peerId }) => peerId === node.peerId)!
     )
-    const { name } = await this.#start(['--join', ticket])
+    const ticket = await this.#taken('getting a ticket', async () => await this.operator.cluster.ticket())
+    const { name } = await this.#start(['--join', ticket, '--name', place!])
+    await this.#taken(`the takeover from ${node.name}`, async () => {
+      if ((await this.operator.cluster.nodes()).some(({ peerId }) => peerId === node.peerId)) {
+        throw new BusyError(`${node.name} is still a member`)
+      }
+    })
 
     return ['kill and replace', `${node.name} by ${name}`]
   }

@@ -168,10 +168,10 @@ export const command = defineCommand('cluster', 'create a cluster, admit nodes t
         const tickets = await context.client.cluster.tickets({ signal: context.terminal.interrupt })
         await learnKeyNames(context)
         const table = makeTable(['key', 'uses left', 'expires', 'issued by'])
-        for (const { key, uses, until, replaces, by } of tickets) {
+        for (const { key, uses, until, by } of tickets) {
           table.push([
             key,
-            replaces == null ? uses : `1, for ${context.output.named(replaces)}`,
+            uses,
             until === Number.MAX_SAFE_INTEGER ? '' : formatTime(until),
             context.output.named(by ?? 'the join secret')
           ])

@@ -8,7 +8,6 @@ import { checkNodeArgument, findNode } from '../options/node-arguments.js'
 import { nodeArgumentsOf, withNodeFlags } from '../options/node-flags.js'
 import { formatCount, formatSize } from '../syntax/sizes.js'
 import { makeTable } from '../output/table.js'
-import { expiresOption } from '../options/ticket-options.js'
 import { UnfinishedError } from '../output/unfinished-error.js'
 import { UsageError } from '../syntax/usage-error.js'
 import { compareSegments } from '../output/segment-order.js'
@@ -88,21 +87,6 @@ export const command = defineCommand('node', 'run a node until Ctrl-C, or manage
       run: ({ node: id }) => atNode(id, async (peerId, { client, terminal, output }) => {
         await client.cluster.resume(peerId, { signal: terminal.interrupt })
         await output.result({ node: peerId, draining: false }, `cancelled the drain of ${output.named(peerId)}`)
-      })
-    }),
-    defineCommand('replace <node>', 'replace a node: prints a ticket for the new one', {
-      example: 'node-2',
-      options: cli =>
-        withNode(cli)
-          .option('accept-loss', {
-            type: 'boolean',
-            default: false,
-            describe: 'replace the node even if data is permanently lost with it'
-          })
-          .option('until', expiresOption),
-      run: ({ node: id, acceptLoss, until: expiresMs }) => atNode(id, async (peerId, { client, terminal, output }) => {
-        const ticket = await client.cluster.replace(peerId, { acceptLoss, expiresMs, signal: terminal.interrupt })
-        await output.result({ ticket, replaces: peerId }, ticket)
       })
     }),
     defineCommand('remove <node>', 'remove a node from the cluster, once no segment needs it', {

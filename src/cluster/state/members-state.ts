@@ -50,8 +50,6 @@ export interface Ticket {
   /** number of remaining admissions */
   readonly uses: number
   readonly until: Timestamp
-  /** peer id of the node that the new one replaces; empty for an additional node */
-  readonly replaces: string
   /** peer id of the operator who issued it; empty for a join secret's */
   readonly by: string
 }

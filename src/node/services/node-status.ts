@@ -222,11 +222,7 @@ function memberRecords (state: CatalogState): ReadonlyMap<string, MemberRecord> 
 
 function ticketsOf (state: CatalogState, at: Timestamp): TicketSeen[] {
   return validTickets(partOf(state, membersFamily), at)
-    .map(({ replaces, by, ...ticket }) => ({
-      ...ticket,
-      ...(replaces === '' ? {} : { replaces }),
-      ...(by === '' ? {} : { by })
-    }))
+    .map(({ by, ...ticket }) => by === '' ? ticket : { ...ticket, by })
 }
 
 /** Formats a shortage for people. */

@@ -51,7 +51,7 @@ export interface PlaceOptions {
   /**
    * The node's name. A node that joins under the name of an unreachable member takes over its copies.
    *
-   * @default the name of the node that its ticket replaces, or `node-1`, `node-2` and so on
+   * @default `node-1`, `node-2` and so on
    */
   readonly name?: string
   /** multiaddrs to listen on @default a free port of 127.0.0.1 */

@@ -7,7 +7,7 @@ import { ManualClock } from '../manual-clock.js'
 import { memoryLog } from './fixtures.js'
 import type { Reply } from '../../src/actors/runtime/actor.js'
 import type { ParkedAppend, SealingOptions } from '../../src/actors/shard/sealing.js'
-import type { Settings } from '../../src/chain/index.js'
+import type { Settings, Shard } from '../../src/chain/index.js'
 
 /** A full segment of a stream that has used up its room; what is kept for less fits from segment 5 on. */
 describe("a segment whose successor exceeds the stream's quota", () => {
@@ -42,7 +42,11 @@ describe("a segment whose successor exceeds the stream's quota", () => {
     expect(seals).to.deep.equal([])
   })
 
-  function made (): Sealing<ParkedAppend> {
+  /** @param added - a node that the next segment adds, and that drains once the votes have been asked for */
+  function made (added?: string): Sealing<ParkedAppend> {
+    let draining: string | undefined
+    const next = ['this node', ...added == null ? [] : [added]]
+
     return new Sealing({
       clock,
       log: memoryLog(),
@@ -64,13 +68,13 @@ describe("a segment whose successor exceeds the stream's quota", () => {
           if (roomBytes === 0) {
             throw new NoRoomError(100, roomBytes)
           }
-          return { shards: [{ peerId: 'this node' }], promised: ['this node'] }
+          return { shards: next.map(peerId => ({ peerId })), promised: next }
         },
         release: async () => {},
         shardsOn: () => undefined,
         inNextCells: (shards: readonly unknown[]) => [...shards],
         isOnThisNode: () => false,
-        mayHave: () => true
+        mayHave: (shards: readonly Shard[]) => shards.every(({ peerId }) => peerId !== draining)
       },
       lost: () => new Set(),
       assigned: () => undefined,
@@ -87,7 +91,9 @@ describe("a segment whose successor exceeds the stream's quota", () => {
         }
       },
       fenced: (settings: Settings) => settings,
-      collectVotes: () => undefined,
+      collectVotes: () => {
+        draining = added
+      },
       appendSeal: ({ reason }: { reason: SealReason }) => {
         seals.push(reason)
       },
@@ -96,6 +102,17 @@ describe("a segment whose successor exceeds the stream's quota", () => {
       }
     } as unknown as SealingOptions)
   }
+
+  it("isn't sealed for a move to a node that has begun to drain since the votes", async () => {
+    needed = 0
+    sealing.stop(new Error('Another segment takes its place'))
+    told = []
+    made('the leaving node').start(SealReason.moved, replyAs('move') as Reply<undefined>)
+    await pass(500)
+
+    expect(seals).to.deep.equal([])
+    expect(told).to.deep.equal(['move BusyError'])
+  })
 
   it('is sealed once there is storage, whatever other seals were requested, and all callers get an answer', async () => {
     const wishes = fc.oneof(

@@ -214,7 +214,7 @@ describe('a node with the only copy of a stream', () => {
     })
   }
 
-  it("prevents the removal of a drained node while it is cut off, because it may move the stream there", async () => {
+  it('prevents the removal of a drained node while it is cut off, because it may move the stream there', async () => {
     await start(6, {})
     const orders = await client.createStream('orders', { content: 'bytes', replication: 1 })
     await assign(orders, [4])

@@ -27,6 +27,8 @@ const SEGMENT_BYTES = 64 * 1024
 describe('a cluster that grows and shrinks', () => {
   let root: string
   let operator: Client
+  /** the name of the stream whose only node fails permanently */
+  let lostStream: string
   const nodes: Node[] = []
   const startAgain = new Map<Node, () => Promise<Node>>()
   const folder = (index: number): string => join(root, `node-${index}`)
@@ -128,6 +130,7 @@ describe('a cluster that grows and shrinks', () => {
   it('lists what is lost with a permanently failed node', async () => {
     const [, , lost] = nodes
     const only = await onlyAt(lost!)
+    lostStream = only.name
     await only.append('nowhere else')
     await lost!.stop()
 
@@ -162,6 +165,8 @@ describe('a cluster that grows and shrinks', () => {
 
     await start(3, ticket)
     await operator.cluster.remove(lost!.peerId, { force: true, acceptLoss: true })
+    // A stream without a copy would prevent every later removal.
+    await operator.removeStream(lostStream, { graceMs: 0 })
     nodes.splice(nodes.indexOf(lost!), 1)
     expect((await operator.cluster.nodes()).map(({ peerId }) => peerId)).to.have.members(
       nodes.map(({ peerId }) => peerId)

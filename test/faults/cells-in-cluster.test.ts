@@ -126,8 +126,10 @@ describe('nodes with cells', () => {
     const retiring = cluster.cellsOf(0)[1]!
     const trimmed = { name: 'orders', isOpen: false, isHere: false, copies: 0, shards: 1, bytes: 0, lacks: false }
     const lies = partitions.flatMap(({ stream, segments }) =>
-      segments.map(({ segment, number }) => ({ ...trimmed, stream, segment, number }))
+      segments.filter(({ shards }) => shards[0]!.peerId === retiring.peerId)
+        .map(({ segment, number }) => ({ ...trimmed, stream, segment, number }))
     )
+    expect(lies).not.to.have.length(0)
     const honest = Object.getOwnPropertyDescriptor(NodeAdminService.prototype, 'askHeld')!
     NodeAdminService.prototype.askHeld = async function (asked) {
       const { peerId } = await this.status(retiring.peerId)

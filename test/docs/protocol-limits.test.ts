@@ -120,7 +120,9 @@ const LIMITS: ReadonlyArray<readonly [string, ...number[]]> = [
     REDUNDANCY.requestBytesMax,
     REDUNDANCY.answerBytesMax
   ],
-  ["A node that doesn't answer within #", constant('cluster/census/copy-census', 'ASK_TIMEOUT_MS')]
+  ["A node that doesn't answer within #", constant('cluster/census/copy-census', 'ASK_TIMEOUT_MS')],
+  ['After #, it fails with `BusyError` instead', constant('cluster/census/copy-census', 'DRAIN_WAIT_MS')],
+  ['The client repeats the count for #', constant('client/admin/node-removal', 'CONFIRM_MS')]
 ]
 
 describe('the limits in docs/reference/protocol.md', () => {

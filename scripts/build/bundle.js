@@ -43,6 +43,7 @@ const LIBRARY = {
 const LEFT_OUT_OF_CONSOLE = [
   'dist/src/base/open-telemetry-tracer.js',
   'dist/src/client/admin/key-erasure.js',
+  'dist/src/client/admin/node-removal.js',
   'dist/src/client/admin/recover.js',
   'dist/src/client/create-partitions.js',
   'dist/src/protocols/recover/recover.pb.js',

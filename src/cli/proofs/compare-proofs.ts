@@ -54,7 +54,7 @@ export async function compareProofs (
   }
   if (!both.some(({ endInOther }) => endInOther === 'same')) {
     throw new InvalidProofError(
-      `${names} may be of different histories, because neither contains the other's last hash. Compare the older file with all records since then, which catenary prove --from writes`
+      `${names} may be of different histories, because neither contains the other's last hash. Compare the older file with all records since then. To get them, run: catenary prove STREAM --from TOKEN`
     )
   }
 

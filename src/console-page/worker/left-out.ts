@@ -20,6 +20,7 @@ export {
   leftOut as GroupMembership,
   leftOut as isOpen,
   leftOut as iterateAsMember,
+  leftOut as NodeRemoval,
   leftOut as runAsMember,
   leftOut as settleAfter,
   leftOut as settleBatch,

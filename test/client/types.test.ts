@@ -11,7 +11,7 @@ const DIST = fileURLToPath(new URL('../..', import.meta.url))
 const NOT_UNDEFINED = `admins authors blocksPerSecond bytesPerSecond catalog cluster dryRun expectTail from id ifAbsent
   ifHeight kafkaMechanisms kafkaRequireTls key last level limit map name nodes pattern peer prefix producer provisional
   quota readers receipt repeated requireSignatures rights roomBytes stream streams timestamp to token until writers
-  ifNone tokens where`
+  ifNone tokens where find`
 
 /** `CallOptions` and the like, by the declarations of an entry point. */
 async function optionTypes (declarations: string): Promise<string[]> {

@@ -14,6 +14,3 @@ export const REDUNDANCY = defineCalls('/catenary/redundancy/1', {
   countCopies: { right: 'describe', does: 'report', charge: 'budget' },
   countWithout: { right: 'maintain', does: 'report', charge: 'cluster' }
 })
-
-/** time limit for a count, in ms. It allows for two rounds of questions, each of which may take two seconds */
-export const COUNT_TIMEOUT_MS = 6_000

@@ -1,7 +1,5 @@
 import { expect } from 'chai'
-import { backup, restore } from '../../src/features/backup/index.js'
 import { eventually } from './eventually.js'
-import { mountStore } from './memory-directory.js'
 import { VirtualCluster } from './virtual-cluster.js'
 import type { BlockData, Client, Stream, StreamSettings } from '../../src/api/surface.js'
 
@@ -140,24 +138,6 @@ describe('the repeat of an id', () => {
 
     expect(await sendAll(['1', '2'])).to.deep.equal(ids.map(() => 'repeat'))
     expect(await sendAll(['1', 'x'])).to.deep.equal(ids.map(() => CONFLICT))
-  })
-
-  it('is compared in a restored copy, which lacks the erased records', async () => {
-    const stream = await create()
-    await stream.append(['1', 'secret', '3'], { id: 'a' })
-    await stream.append('4')
-    await erase(stream, 1)
-    const unmount = mountStore(BACKUP, cluster.world.bucket.newMemory())
-    try {
-      const operator = await cluster.operator()
-      await backup(operator, BACKUP)
-      await restore(operator, BACKUP, { streams: [stream.name], prefix: 'old-' })
-    } finally {
-      unmount()
-    }
-    const copy = await client.openStream(`old-${stream.name}`)
-
-    expect(await outcomesOf(copy, [['1', 'secret', '3'], ['1', 'secret', '4']])).to.deep.equal(['repeat', CONFLICT])
   })
 
   it('works for a signed list, and refuses to change the signed record of another author', async () => {

@@ -249,10 +249,6 @@ describe('erasing a record', () => {
       copy: async () => await catenary('backup backup'),
       read: async () => await inFiles(/backup/)
     },
-    'copies that `restore --prefix` creates in the same cluster': {
-      copy: async () => await catenary('restore backup --stream orders --prefix old/'),
-      read: async () => await textOf('old/orders')
-    },
     'reused buffers': {
       // as for a large batch of a Kafka producer: the smaller ones that follow don't overwrite its end
       copy: async () => {
@@ -328,7 +324,7 @@ describe('erasing a record', () => {
     await catenary('stream erase hooks --record-key ada --now')
     await catenary('stream erase letters --record-key ada --now')
     await Promise.all(
-      ['orders', 'chat', 'parcels', 'users', 'hooks', 'letters', 'invoices', 'orders.dead', 'old/orders'].map(
+      ['orders', 'chat', 'parcels', 'users', 'hooks', 'letters', 'invoices', 'orders.dead'].map(
         async name => {
           await catenary(`stream erasures ${name} --wait`)
         }

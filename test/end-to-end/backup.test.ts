@@ -373,16 +373,13 @@ describe('a backup of a cluster', () => {
     await large.remove()
   })
 
-  it('requires permissions, a directory of its own, and unused names', async () => {
+  it('requires permissions, and a directory of its own', async () => {
     const refused = await failureOf(backup(await cluster.connect(), folder))
     expect(refused).to.be.instanceOf(NotAllowedError).with.property('right', 'observe')
-    expect(await failureOf(restore(client, folder, { prefix: '' }))).to.be.instanceOf(InvalidArgumentError).with
-      .property('message')
-      .that.includes('orders')
 
     const reader = await cluster.connect()
     await client.access.grant({ subject: reader.peerId, rights: ['observe', 'read', 'consume'], streams: '*' })
-    const stolen = await failureOf(restore(reader, folder, { prefix: 'stolen/' }))
+    const stolen = await failureOf(restore(reader, folder))
     expect(stolen).to.be.instanceOf(NotAllowedError).with.property('right', 'operate')
 
     const other = await mkdtemp(join(tmpdir(), 'catenary-foreign-'))
@@ -390,38 +387,5 @@ describe('a backup of a cluster', () => {
     expect(await failureOf(backup(client, other))).to.be.instanceOf(InvalidArgumentError).with.property('message').that
       .includes('letter.txt')
     await rm(other, { recursive: true })
-  })
-
-  it('only continues a restore of the same run, and only while no other client writes to the stream', async () => {
-    const small = await client.createStream('small', { content: 'bytes' })
-    await small.append('1')
-    const { run } = await backup(client, folder)
-    await small.append('2')
-    const later = await backup(client, folder)
-    const options = { streams: ['small'], prefix: 'copy/' }
-    const refusal = async (run: number): Promise<string> => {
-      const refused = await failureOf(restore(client, folder, { ...options, run }))
-      expect(refused).to.be.instanceOf(InvalidArgumentError)
-      return refused.message
-    }
-
-    await restore(client, folder, { ...options, run })
-    const copy = await client.openStream('copy/small')
-    await copy.alter({ readers: [client.peerId] })
-    await restore(client, folder, { ...options, run })
-    expect(await numbersOf(copy)).to.deep.equal([1])
-    expect((await copy.info()).settings.readers).to.deep.equal([client.peerId])
-
-    expect(await refusal(later.run)).to.include('copy/small')
-    await copy.append('3')
-    expect(await refusal(run)).to.include('copy/small').and.include('written to by others')
-    expect(await refusal(later.run)).to.include('copy/small')
-    expect(await numbersOf(copy)).to.deep.equal([1, 3])
-
-    await copy.remove()
-    await client.createStream('copy/small', { content: 'bytes' })
-    expect(await refusal(run), 'an empty stream of others').to.include('copy/small')
-    await (await client.openStream('copy/small')).remove()
-    await small.remove()
   })
 })

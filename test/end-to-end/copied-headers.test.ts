@@ -1,14 +1,11 @@
 /** No copy of a record keeps a header by which Catenary decides something. */
 import { expect } from 'chai'
 import { ID_HEADER, SIGNATURE_HEADER } from '../../src/chain/index.js'
-import { backup, restore } from '../../src/features/backup/index.js'
 import { COPIES_RECORDS, DEAD_LETTER_TOPIC } from '../../src/features/kafka/share/share-settings.js'
 import { eventually } from '../cluster/eventually.js'
-import { mountStore } from '../cluster/memory-directory.js'
 import { offsetsOf, ShareFixture } from '../features/kafka/share-fixture.js'
 import type { Client, Stream, StreamBlock, StreamSettings } from '../../src/api/surface.js'
 
-const BACKUP = '/virtual/backup'
 const JOB = { key: 'ada', value: 'send the invoice', headers: { tenant: 'north' } }
 const COPIED = ['tenant=north', 'original-id=delivery-7']
 
@@ -133,26 +130,5 @@ describe('a copy of a signed record with an id', () => {
 
     expect(failure?.message).to.match(/in its encoded form.*block\.bytes\(\)/)
     expect(await target.poll()).to.deep.equal([])
-  })
-
-  it('keeps its id in a restored stream while that id is in use, even if it is erased', async () => {
-    const unmount = mountStore(BACKUP, site.cluster.world.bucket.newMemory())
-    try {
-      const original = await withJob(await create({ idWindowMs: 120_000 }))
-      await site.cluster.sleep(121_000)
-      await original.append({ value: 'recent' }, { id: 'delivery-8', sign: true })
-      await backup(client, BACKUP)
-      await restore(client, BACKUP, { streams: [original.name], prefix: 'old-' })
-      const copy = await client.openStream(`old-${original.name}`)
-      const blocks = await copy.poll()
-      expect(blocks.map(headersOf)).to.deep.equal([COPIED, [`${ID_HEADER}=delivery-8`]])
-      await copy.erase([blocks[1]!.token], { delayMs: 0 })
-      await copy.erasures.gone()
-
-      expect((await copy.append({ value: 'recent' }, { id: 'delivery-8' })).repeated).to.equal(true)
-      expect((await copy.append(JOB, { id: 'delivery-7' })).repeated).to.equal(false)
-    } finally {
-      unmount()
-    }
   })
 })

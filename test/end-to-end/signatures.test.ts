@@ -1,4 +1,3 @@
-import { join } from 'node:path'
 import { expect } from 'chai'
 import { systemClock } from '../../src/base/clock.js'
 import {
@@ -10,7 +9,6 @@ import {
   stampRecord
 } from '../../src/chain/index.js'
 import { PROBE_SEQUENCE, SequenceWriter } from '../../src/client/write/sequence-writer.js'
-import { backup, restore } from '../../src/features/backup/index.js'
 import { KAFKA } from '../../src/features/kafka/wire/errors.js'
 import { collect } from '../client/support.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
@@ -352,19 +350,6 @@ describe('signed records', () => {
       writer.write(encodeRecord({ headers: [] }), PROBE_SEQUENCE - 1)
 
       expect(await failureOf(writer.drained())).to.include({ name: 'InvalidArgumentError' })
-    })
-
-    it('can be restored under another name, where they have no author', async () => {
-      const stream = await create({ requireSignatures: true })
-      await stream.append({ value: 'signed' })
-      const operator = await cluster.operator()
-      const folder = join(cluster.dir, 'backup')
-      await backup(operator, folder)
-      const report = await restore(operator, folder, { streams: [stream.name], prefix: 'old-' })
-      const copy = await operator.openStream(`old-${stream.name}`)
-
-      expect(report.streams[0]).to.include({ hasLostSignatures: true })
-      expect((await copy.poll()).map(block => [block.text(), block.author])).to.deep.equal([['signed', undefined]])
     })
 
     it('take each dead letter once, signed by a member, although that member has died before its report', async () => {

@@ -9,6 +9,7 @@ import { collect } from '../client/support.js'
 import { filesWith } from '../cluster/data-files.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
+import { textsInRun } from '../cluster/run-contents.js'
 
 describe('a backup of a cluster in trouble', () => {
   let root: string
@@ -107,16 +108,11 @@ describe('a backup of a cluster in trouble', () => {
     await cluster.startNode(0)
 
     const client = await cluster.operator()
-    const textsOf = async (prefix: string, run: number): Promise<string[]> => {
-      await restore(client, folder, { prefix, run, streams: ['orders'] })
-      return (await collect((await client.openStream(`${prefix}orders`)).stream())).map(block => block.text())
-    }
     for (const run of [2, 3]) {
       expect(await failureOf(backup(client, folder))).to.be.instanceOf(StreamUnavailableError)
       expect(await verifyBackup(folder)).to.deep.include({ run, holes }).and.have.property('errors').with.length(1)
     }
-    expect(await textsOf('first/', 1)).to.deep.equal(['lost, but backed up', 'lost, and backed up in part'])
-    expect(await textsOf('third/', 3)).to.deep.equal(['lost, but backed up', 'new'])
+    expect(await textsInRun(folder, 'orders', 1)).to.deep.equal(['lost, but backed up', 'lost, and backed up in part'])
   })
 
   it('has a stream whose last blocks are in a lost segment, and the cluster is restored from it', async () => {
@@ -187,12 +183,7 @@ describe('a backup of a cluster in trouble', () => {
     ])
     expect(await filesWith(folder, 'a secret')).to.deep.equal([])
 
-    await cluster.startNode(holder)
-    const { streams, skipped } = await restore(client, folder, { prefix: 'new/', run: 2 })
-    expect([streams.length, skipped.map(({ name }) => name)]).to.deep.equal([2, ['scratch']])
-    await restore(client, folder, { prefix: 'new/', streams: ['scratch'] })
-    const textsOf = async (name: string): Promise<string[]> =>
-      (await (await client.openStream(name)).poll({ fresh: true })).map(block => block.text())
-    expect([await textsOf('new/orders'), await textsOf('new/scratch')]).to.deep.equal([['an order'], ['a note']])
+    expect(await textsInRun(folder, 'orders', 2)).to.deep.equal(['an order'])
+    expect(await textsInRun(folder, 'scratch', 1)).to.deep.equal(['a note'])
   })
 })

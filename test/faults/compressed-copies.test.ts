@@ -1,8 +1,6 @@
 /** Copies keep the compression of their source, also where a node sends it as plain frames. */
-import { join } from 'node:path'
 import { expect } from 'chai'
 import { Codec } from '../../src/chain/index.js'
-import { backup, restore } from '../../src/features/backup/index.js'
 import { eventually } from '../cluster/eventually.js'
 import { VirtualCluster } from '../cluster/virtual-cluster.js'
 import type { Client, Stream, StreamSettings } from '../../src/api/surface.js'
@@ -55,11 +53,6 @@ describe('the copies of records with a compression', () => {
     await (await group.next())!.term('unwanted')
     await expectKept('dead', 1)
     await group.close()
-
-    const folder = join(cluster.dir, 'backup')
-    await backup(client, folder)
-    await restore(client, folder, { streams: ['source'], prefix: 'restored-' })
-    await expectKept('restored-source', count)
   }
 
   async function restart (): Promise<void> {

@@ -1,8 +1,7 @@
-/** A full catalog drops the erasures of purged streams, which can then only be restored as copies. */
+/** A full catalog drops the erasures of purged streams, which can then no longer be restored. */
 import { expect } from 'chai'
 import { erasures, RUNS_BYTES_MAX } from '../../src/cluster/state/erasures.js'
 import { backup, restore } from '../../src/features/backup/index.js'
-import { collect } from '../client/support.js'
 import { eventually } from '../cluster/eventually.js'
 import { mountStore } from '../cluster/memory-directory.js'
 import { VirtualCluster } from '../cluster/virtual-cluster.js'
@@ -32,7 +31,7 @@ describe('a purged stream whose erasures the catalog has dropped', () => {
     await cluster.stop()
   })
 
-  it('is copied without the records whose erasure was requested after the backup', async () => {
+  it('is not restored, because its erased records would return', async () => {
     const client = await cluster.operator()
     const people = await client.createStream('people', { content: 'bytes' })
     const others = await client.createStream('others', { content: 'bytes' })
@@ -48,9 +47,7 @@ describe('a purged stream whose erasures the catalog has dropped', () => {
     await others.erase([0])
 
     const { skipped } = await restore(client, BACKUP, { streams: ['people'] })
-    expect(skipped[0]!.reason).to.include('can only be restored as a copy')
-    await restore(client, BACKUP, { streams: ['people'], prefix: 'old/' })
-    const blocks = await collect((await client.openStream('old/people')).stream())
-    expect(blocks.map(block => block.text())).to.deep.equal(['kept'])
+    expect(skipped[0]!.reason).to.include('no longer has the erasures of people')
+    expect((await client.listStreams()).map(({ name }) => name)).not.to.include('people')
   })
 })

@@ -1,11 +1,11 @@
 /** What `stream erase --backup` finds in the runs of a backup, and what stays in its files. */
 import { expect } from 'chai'
 import { backup, restore } from '../../src/features/backup/index.js'
-import { collect } from '../client/support.js'
 import { eventually } from '../cluster/eventually.js'
 import { mountStore } from '../cluster/memory-directory.js'
 import { runCommand } from '../cluster/run-command.js'
 import { VirtualCluster } from '../cluster/virtual-cluster.js'
+import { textsInRun } from '../cluster/run-contents.js'
 import type { Client, Stream } from '../../src/api/surface.js'
 import type { MemoryStore } from '../features/archive/memory-store.js'
 
@@ -28,12 +28,6 @@ describe('an erasure by header in a backup', () => {
     client = await cluster.operator()
     await restore(client, BACKUP, { run })
     shop = await client.openStream('shop')
-  }
-
-  async function textsInRun (run: number): Promise<string[]> {
-    await restore(client, BACKUP, { run, streams: ['shop'], prefix: 'old/' })
-
-    return (await collect((await client.openStream('old/shop')).stream())).map(block => block.text())
   }
 
   function filesWith (text: string): string[] {
@@ -67,7 +61,8 @@ describe('an erasure by header in a backup', () => {
     const { code, stderr } = await runCommand(cluster, [...ERASE, '--backup', BACKUP])
 
     expect(code, stderr).to.equal(0)
-    expect(await textsInRun(3)).to.deep.equal(['other'])
+    await backup(client, BACKUP)
+    expect(await textsInRun(BACKUP, 'shop', 3)).to.deep.equal(['other'])
   })
 
   it('fails while runs have records that the restore has cut off, and erases the others', async () => {
@@ -79,7 +74,8 @@ describe('an erasure by header in a backup', () => {
 
     expect(code).to.equal(1)
     expect(stderr).to.include('The backup has 1 such record of shop that a restore or a recovery has cut off')
-    expect(await textsInRun(2)).to.deep.equal(['other', 'lost', 'lost too'])
+    await backup(client, BACKUP)
+    expect(await textsInRun(BACKUP, 'shop', 2)).to.deep.equal(['other', 'lost', 'lost too'])
 
     await write('ada', 'second')
     expect((await runCommand(cluster, ERASE)).stderr).to.include('Backups may still have records that were cut off')
@@ -105,7 +101,7 @@ describe('an erasure by header in a backup', () => {
       const { run } = await backup(client, BACKUP, { keep: 1 })
 
       expect(filesWith('lost ')).to.deep.equal([])
-      expect(await textsInRun(run)).to.deep.equal(['first', 'other', ...isWritten ? ['later'] : []])
+      expect(await textsInRun(BACKUP, 'shop', run)).to.deep.equal(['first', 'other', ...isWritten ? ['later'] : []])
     })
   }
 
@@ -121,7 +117,7 @@ describe('an erasure by header in a backup', () => {
     await backup(client, BACKUP, { keep: 2 })
 
     expect(filesWith('lost ')).to.deep.equal([])
-    expect(await textsInRun(run)).to.deep.equal(['first', 'other', 'later'])
+    expect(await textsInRun(BACKUP, 'shop', run)).to.deep.equal(['first', 'other', 'later'])
   })
 
   it('fails while runs have records in partitions that a purged stream has returned without', async () => {

@@ -7,11 +7,10 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
-import { InvalidArgumentError } from '../../src/base/errors.js'
 import { backup, restore } from '../../src/features/backup/index.js'
 import { openArchive } from '../../src/features/backup/offline/index.js'
 import { freePorts } from '../../src/node/start/free-ports.js'
-import { eventually, failureOf } from '../cluster/eventually.js'
+import { eventually } from '../cluster/eventually.js'
 import { collect } from '../cluster/keyed-records.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
 import { createShapes, LARGE, restoreFully, SHAPE_NAMES } from '../cluster/stream-shapes.js'
@@ -128,27 +127,15 @@ describe('the matrix of features', () => {
       await expectPartitions(model, async partition => await readByKafka(model.stream, partition))
     },
 
-    async 'an offline read of a backup' (model, { name, partitions, settings }) {
+    async 'an offline read of a backup' (model, { name, partitions }) {
       await using archive = await openArchive(join(folder, 'backup'), { acceptErased: name.includes('erased') })
       const read = async (partition: number): Promise<Entry[]> =>
         (await collect((await archive.openStream(partitions[partition]!.id)).stream())).map(entryOf)
-      if (settings.compact == null) {
-        await expectPartitions(model, read)
-      } else {
-        // docs/operations/archive.md: the survivors of a compaction can only be read after a restore
-        expect(await failureOf(read(0))).to.be.instanceOf(InvalidArgumentError)
-          .with.property('message').that.includes('only a cluster can read its survivors')
-      }
+      await expectPartitions(model, read)
     },
 
     async 'a restore into a new cluster' (model, { name }) {
       await expectStream(model, await (await (restored ??= restoreAll())).openStream(name))
-    },
-
-    async 'a copy from a backup' (model, { name }) {
-      const { skipped } = await restore(operator, join(folder, 'backup'), { streams: [name], prefix: 'copy-' })
-      expect(skipped).to.deep.equal([])
-      await expectStream(model, await reader.openStream(`copy-${name}`))
     },
 
     async 'a pipeline' (model, stream) {

@@ -60,11 +60,13 @@ describe('a backup with a node that lags', () => {
     metadata.newest = async (stream, signal) => stream === orders.id ? outdated : await honest(stream, signal)
     await backup(own, BACKUP)
     cluster.world.network.healAll()
-    await restore(client, BACKUP, { prefix: 'copy/' })
+    cluster = await cluster.replace(store)
+    client = await cluster.operator()
+    await restore(client, BACKUP)
 
-    const copy = await client.openStream('copy/orders')
-    expect((await collect(copy.stream({ fresh: true }))).map(block => block.text())).to.deep.equal(['kept'])
-    expect(copy.settings.erasable).to.equal(true)
+    const restored = await client.openStream('orders')
+    expect((await collect(restored.stream({ fresh: true }))).map(block => block.text())).to.deep.equal(['kept'])
+    expect(restored.settings.erasable).to.equal(true)
   })
 
   for (const [what, compact] of [['data', false], ['survivor of a compaction', true]] as const) {

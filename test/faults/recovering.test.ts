@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { expect } from 'chai'
-import { backup, restore, verifyBackup } from '../../src/features/backup/index.js'
+import { backup, verifyBackup } from '../../src/features/backup/index.js'
 import { systemClock } from '../../src/base/clock.js'
 import {
   InvalidArgumentError,
@@ -24,6 +24,7 @@ import { keyOf } from '../chain/signed-stream.js'
 import { collect } from '../client/support.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
+import { textsInRun } from '../cluster/run-contents.js'
 import { giveUpSignal } from '../patience.js'
 import type { Ed25519PrivateKey } from '@libp2p/interface'
 import type { RecoveryPlan } from '../../src/client/admin/recover.js'
@@ -359,7 +360,7 @@ describe('a stream that has permanently lost its majority', () => {
     expect(await textsOf(stream)).to.deep.equal(blocks.map(({ text }) => text))
   })
 
-  it('is backed up and restored across the gap, also before anything is written after it', async () => {
+  it('is backed up and read across the gap, also before anything is written after it', async () => {
     const { stream: { name }, blocks } = written.get('backed up')!
     const { stream } = await operator.recoverStream(name, { acceptLoss: true })
     for (const other of await operator.listStreams()) {
@@ -370,13 +371,12 @@ describe('a stream that has permanently lost its majority', () => {
     }
     const folder = join(cluster.dir, 'backup')
     const texts = blocks.map(({ text }) => text)
-    for (const [index, more] of [[], [], ['one more'], ['and another']].entries()) {
+    for (const more of [[], [], ['one more'], ['and another']]) {
       await Promise.all(more.map(async text => await stream.append(text)))
       texts.push(...more)
       await backup(operator, folder)
       expect((await verifyBackup(folder)).errors).to.deep.equal([])
-      await restore(operator, folder, { streams: [name], prefix: `${index}/` })
-      expect(await textsOf(await operator.openStream(`${index}/${name}`))).to.deep.equal(texts)
+      expect((await textsInRun(folder, name)).map(text => text.trimEnd())).to.deep.equal(texts)
     }
   })
 })

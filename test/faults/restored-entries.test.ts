@@ -6,8 +6,6 @@ import { partOf } from '../../src/cluster/state/catalog-state.js'
 import { recordOf, streams } from '../../src/cluster/state/streams.js'
 import { currentCatalog } from '../../src/features/backup/sources/catalog-replay.js'
 import { backup, restore } from '../../src/features/backup/index.js'
-import { peerIdOf } from '../../src/transport/keys.js'
-import { collect } from '../client/support.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { mountStore } from '../cluster/memory-directory.js'
 import { VirtualCluster } from '../cluster/virtual-cluster.js'
@@ -107,38 +105,5 @@ describe('a stream that is restored alone', () => {
     await purge()
     await client.createStream('orders', { content: 'bytes' })
     await failureOf(read(granted!))
-  })
-
-  it('is copied with its configs and options for the archive, and without its deleted records', async () => {
-    await restore(client, BACKUP, { streams: ['orders'], prefix: 'old/' })
-
-    const { kafkaConfigs, archiving } = await recordNamed('old/orders')
-    expect([kafkaConfigs?.entries, archiving?.isOff]).to.deep.equal([CONFIGS, true])
-    const blocks = await collect((await client.openStream('old/orders')).stream())
-    expect(blocks.map(block => block.text())).to.deep.equal(['deleted later', 'kept'])
-  })
-
-  it('is copied with its latest lists, also after its purge and into another cluster', async () => {
-    const [kept, early, late, added] = [1, 2, 3, 4].map(() => peerIdOf(cluster.newKey())) as [string, ...string[]]
-    const readersOfCopy = async (operator: Client, prefix: string): Promise<readonly string[]> => {
-      await restore(operator, BACKUP, { streams: ['orders'], prefix, run: 2 })
-      return (await (await operator.openStream(`${prefix}orders`)).info()).settings.readers
-    }
-    await orders.alter({ readers: [kept, early!, late!] })
-    await backup(client, BACKUP)
-    await orders.alter({ readers: [kept, late!, added!] })
-    expect(await readersOfCopy(client, 'alive/')).to.have.members([kept, late, added])
-
-    await purge()
-    await client.access.revoke({ subject: late!, streams: '*' })
-    expect(await readersOfCopy(client, 'purged/')).to.have.members([kept, added])
-
-    await backup(client, BACKUP)
-    const other = await VirtualCluster.start(1)
-    try {
-      expect(await readersOfCopy(await other.operator(), 'elsewhere/')).to.have.members([kept, added])
-    } finally {
-      await other.stop()
-    }
   })
 })

@@ -22,7 +22,6 @@ import { flipBit, segmentFilesOf } from '../features/backup/damage.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { VirtualCluster } from '../cluster/virtual-cluster.js'
 import { runCommand } from '../cluster/run-command.js'
-import { byKey } from '../cluster/keyed-records.js'
 import type { RestorePlan } from '../../src/features/backup/index.js'
 import type { Client, Stream, StreamSettings } from '../../src/api/surface.js'
 
@@ -129,7 +128,7 @@ describe('a restore in a living cluster', () => {
     expect(await blocksOf(await client.openStream(twice.id))).to.have.length(3)
   })
 
-  it('brings back and copies all partitions of a stream that has grown, with their groups', async () => {
+  it('brings back all partitions of a stream that has grown, with their groups', async () => {
     const wide = await client.createStream('wide', { content: 'records', partitions: 2, segmentBytes: SEGMENT_BYTES })
     const append = async (to: Stream, from: number): Promise<void> => {
       for (let key = from; key < from + 30; key++) {
@@ -161,16 +160,6 @@ describe('a restore in a living cluster', () => {
     const restored = await (await cluster.operator()).openStream('wide')
     expect(restored.partitions.map(({ id }) => id)).to.deep.equal(wide.partitions.map(({ id }) => id))
     expect(await valuesOf(restored)).to.deep.equal(kept)
-    for (let round = 0; round < 2; round++) {
-      await restore(client, folder, { streams: ['wide'], prefix: 'old/', run: 1 })
-    }
-    const copy = await client.openStream('old/wide')
-    expect(await valuesOf(copy)).to.deep.equal(kept)
-    // it has grown at the same fences, so it keeps the order of each key, and can't become a table that misses keys
-    expect(byKey(await collect(copy.stream()))).to.deep.equal(byKey(await collect(restored.stream())))
-    expect((await failureOf(copy.alter({ keyIndex: true }))).message).to.contain('partitions were added')
-    expect((await failureOf(restore(client, folder, { streams: ['wide/1'], prefix: 'one/' }))).message)
-      .to.equal('wide/1 is a partition: copy wide instead')
 
     await append(restored, 60)
     const stop = new AbortController()
@@ -345,7 +334,7 @@ describe('a restore in a living cluster', () => {
     const names = ['healthy', 'taken', 'removed'].flatMap(name => ['--stream', name])
     const { code, stderr } = await runCommand(cluster, ['restore', folder, ...names])
     expect(code).to.equal(1)
-    expect(stderr).to.match(/healthy was skipped: it has a majority .* pass --prefix/)
+    expect(stderr).to.match(/healthy was skipped: it has a majority/)
       .and.match(/taken was skipped: another stream has its name.* catenary stream remove taken/)
       .and.include(
         `removed was skipped: it is removed, and not yet purged. Undo that: catenary stream undelete ${removed.id}`
@@ -359,20 +348,13 @@ describe('a restore in a living cluster', () => {
     expect(await listBackupRuns(folder)).to.have.length(1)
   })
 
-  it('only copies into another cluster, without the blocks whose erasure is pending', async () => {
-    const people = await create('people', 3)
-    await people.erase([(await people.poll())[1]!.token])
+  it('refuses the backup of another cluster', async () => {
     await backup(client, folder)
     const other = await VirtualCluster.start(1)
     try {
       const operator = await other.operator()
       expect(await failureOf(restore(operator, folder))).to.be.instanceOf(InvalidArgumentError)
         .with.property('message').that.includes('cluster init DIRECTORY --restore')
-
-      await restore(operator, folder, { streams: ['people'], prefix: '' })
-      const copy = await operator.openStream('people')
-      expect(copy.id).not.to.equal(people.id)
-      expect((await copy.poll()).map(block => block.text().trimEnd())).to.deep.equal(['people 0', 'people 2'])
     } finally {
       await other.stop()
     }

@@ -245,7 +245,7 @@ export async function describeStore (location: string, acceptErased: boolean): P
   for (const { name, stream: id } of await store.listStreams()) {
     const stream = await store.openStream(id)
     const { from, to, blocks, erased, locked, survivors } = await stream.verify()
-    // only a cluster can read survivors
+    // `verify` has checked the survivors against the hashes of their compaction.
     const records = survivors == null
       ? (await recordsOf(stream.stream(), stream.settings)).sha256
       : `${survivors.records} survivors`

@@ -14,7 +14,7 @@ export const command = defineCommand('fetch <token>', 'print one block', {
   options: cli =>
     cli.positional('token', { type: 'string', demandOption: true, describe: "the block's token" })
       .option('author', authorOption)
-      .options(archiveOptions).requires('accept-erased', 'archive'),
+      .options(archiveOptions).requires('accept-erased', 'archive').requires('run', 'archive'),
   runLocally: given => {
     named('<token>', () => checkToken(given.token))
     return withArchive(given, async (archive, context) => await fetch(archive, given, context))

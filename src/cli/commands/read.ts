@@ -26,7 +26,7 @@ import type { Output, Terminal } from '../output/terminal.js'
 export const command = readingCommand('read <stream>', 'print blocks up to the current end', false)
 
 function withArchiveOptions (cli: Syntax): Syntax<ArchiveArguments> {
-  return cli.options(archiveOptions).requires('accept-erased', 'archive')
+  return cli.options(archiveOptions).requires('accept-erased', 'archive').requires('run', 'archive')
     .option('accept-unsigned', {
       type: 'boolean',
       describe: 'with --archive: also print the last blocks in a backup of stopped nodes, which no majority has signed'

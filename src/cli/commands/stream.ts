@@ -65,7 +65,9 @@ export const command = defineCommand('stream', 'create, list, alter, trim, erase
             default: false,
             describe: 'list removed streams that can be undeleted'
           })
-          .option('archive', archiveOptions.archive),
+          .option('archive', archiveOptions.archive)
+          .option('run', archiveOptions.run)
+          .requires('run', 'archive'),
       runLocally: given => {
         if (given.archive != null && given.removed) {
           throw new UsageError("--removed can't be combined with --archive, which lists removed streams too")

@@ -37,7 +37,10 @@ export const verifyCommand = defineCommand('verify <stream>', "verify a stream's
           'URL or directory of a published log, which must contain the hash of every block up to its checkpoint'
         )
       )
-      .options(archiveOptions).requires('accept-erased', 'archive').conflicts('archive', 'log'),
+      .options(archiveOptions).requires('accept-erased', 'archive').requires('run', 'archive').conflicts(
+        'archive',
+        'log'
+      ),
   runLocally: given => {
     if (given.archive != null && given.lineage) {
       throw new UsageError("--lineage can't be combined with --archive")

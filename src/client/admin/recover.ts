@@ -17,7 +17,6 @@ import {
   decodeGenesis,
   nextCapacity,
   encodeCertificate,
-  idToHash,
   majority,
   namedBySeal,
   recoveryOf,
@@ -43,7 +42,7 @@ import type {
   Signer,
   StreamId
 } from '../../chain/index.js'
-import type { EarlierRecovery, FormerEntry, StreamRecord } from '../../chain/pb/catalog.pb.js'
+import type { EarlierRecovery, FormerEntry } from '../../chain/pb/catalog.pb.js'
 import type { PeerAddresses } from '../../protocols/directory/service.js'
 import type { OpenProof } from '../../protocols/open/service.js'
 import type { ClientContext } from '../client-context.js'
@@ -476,22 +475,6 @@ export class Recoverer {
         throw err
       }
     })
-  }
-
-  /** Gives a copy the Kafka configs and the options for the archive that its original has in a catalog. */
-  async configureCopy (
-    copy: StreamId,
-    { kafkaConfigs, archiving }: Pick<StreamRecord, 'kafkaConfigs' | 'archiving'>,
-    signal: AbortSignal
-  ): Promise<void> {
-    const { isOff = false, keepLocalMs, archiveAfterMs } = archiving ?? {}
-    if (isOff || keepLocalMs != null || archiveAfterMs != null) {
-      const streamArchiving = { streamId: copy, isOff, keepLocalMs, archiveAfterMs, resetsKeepLocal: false }
-      await this.#catalog.command({ streamArchiving }, signal)
-    }
-    if (kafkaConfigs != null) {
-      await this.#catalog.command({ kafkaConfigsSet: { streamId: idToHash(copy), ...kafkaConfigs } }, signal)
-    }
   }
 
   /**

@@ -184,7 +184,7 @@ export class GenerationReader {
 
   #broken (height: Height): BrokenChainError {
     return new BrokenChainError(
-      `the companion of stream ${this.#context.stream} lacks the generation that the stream names. If it was recovered, restore a copy of the stream from a backup`,
+      `the companion of stream ${this.#context.stream} lacks the generation that the stream names. If it was recovered, copy the stream from a backup with catenary read --archive`,
       height
     )
   }
@@ -209,7 +209,8 @@ export function survivorsIn (frames: readonly Frame[], from: Height, to: Height)
   return survivors
 }
 
-function* bySegment (survivors: readonly Survivor[]): Generator<Survivor[], void, undefined> {
+/** Divides ascending survivors by the segments that they come from. */
+export function* bySegment (survivors: readonly Survivor[]): Generator<Survivor[], void, undefined> {
   for (let from = 0, to = 0; from < survivors.length; from = to) {
     // Survivors from the same segment are consecutive, so a binary search finds the last survivor of this segment.
     for (let after = survivors.length; to < after;) {

@@ -12,17 +12,11 @@ import type { RecordHeader } from '../../chain/index.js'
  * the header with the original's id. Its name is as long as that of an id, so a copy fits wherever its original does
  */
 const ORIGINAL_ID_HEADER = 'original-id'
-const DROPPED_HEADERS = [SIGNATURE_HEADER, ERASURE_HEADER]
+const DROPPED_HEADERS = [SIGNATURE_HEADER, ERASURE_HEADER, COUNT_HEADER]
 
 interface KeptHeaders {
   /** true if the copy's id stays in use */
   readonly keepsId?: boolean
-  /** true if a list is copied together with its id, so that its count stays true */
-  readonly keepsCount?: boolean
-}
-
-function isDropped (name: string, { keepsCount = false }: KeptHeaders): boolean {
-  return DROPPED_HEADERS.includes(name) || (name === COUNT_HEADER && !keepsCount)
 }
 
 function isRenamed (name: string, { keepsId = false }: KeptHeaders): boolean {
@@ -32,7 +26,7 @@ function isRenamed (name: string, { keepsId = false }: KeptHeaders): boolean {
 /** Returns the headers for a copy: without the dropped ones, and with the id under a name that has no effect. */
 export function copiedHeaders (headers: readonly RecordHeader[], kept: KeptHeaders = {}): RecordHeader[] {
   return headers
-    .filter(({ name }) => !isDropped(name, kept))
+    .filter(({ name }) => !DROPPED_HEADERS.includes(name))
     .map(header => isRenamed(header.name, kept) ? { ...header, name: ORIGINAL_ID_HEADER } : header)
 }
 
@@ -43,7 +37,7 @@ export function copiedHeaders (headers: readonly RecordHeader[], kept: KeptHeade
  */
 export function copiedRecord (data: Uint8Array, kept: KeptHeaders = {}): Uint8Array {
   const record = decodeRecord(data)
-  const changes = record.headers.some(({ name }) => isDropped(name, kept) || isRenamed(name, kept))
+  const changes = record.headers.some(({ name }) => DROPPED_HEADERS.includes(name) || isRenamed(name, kept))
 
   return changes ? encodeRecord({ ...record, headers: copiedHeaders(record.headers, kept) }) : data
 }

@@ -1,12 +1,17 @@
 /** The option `--archive`, with which a command reads an archive or a backup instead of a cluster. */
 import { resolve } from 'node:path'
-import { textOption } from '../../syntax/arguments.js'
+import { numberOption, textOption } from '../../syntax/arguments.js'
+import { onlyGiven } from '../../../base/undefined-options.js'
 import type { Archive } from '../../../features/backup/offline/index.js'
 import type { LocalContext } from '../../command.js'
 
 export const archiveOptions = {
   archive: textOption(
     'read from this archive or backup instead of a cluster: s3://BUCKET/PREFIX, the https:// URL of a public bucket, or a directory'
+  ),
+  run: numberOption(
+    { min: 1, max: Number.MAX_SAFE_INTEGER, whole: true },
+    "with --archive: number of the backup's run to read [default: the newest one]"
   ),
   'accept-erased': {
     type: 'boolean',
@@ -16,19 +21,21 @@ export const archiveOptions = {
 
 export interface ArchiveArguments {
   readonly archive?: string
+  readonly run?: number
   readonly acceptErased?: boolean
   readonly acceptUnsigned?: boolean
 }
 
 /** Returns what a command runs if it has `--archive`; undefined without it. */
 export function withArchive (
-  { archive: location, acceptErased, acceptUnsigned }: ArchiveArguments,
+  { archive: location, run, acceptErased, acceptUnsigned }: ArchiveArguments,
   work: (archive: Archive, context: LocalContext) => Promise<void>
 ): ((context: LocalContext) => Promise<void>) | undefined {
   return location == null ? undefined : async context => {
     const { options, output, terminal: { cwd, env, interrupt: signal } } = context
     const { openArchive } = await import('../../../features/backup/offline/index.js')
     const archive = await openArchive(location.includes('://') ? location : resolve(cwd, location), {
+      ...onlyGiven({ run }),
       acceptErased,
       acceptUnsigned,
       onErased: ({ stream, from, to }) => {

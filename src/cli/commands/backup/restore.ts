@@ -11,13 +11,7 @@ import { formatCount, formatSize } from '../../syntax/sizes.js'
 import { UsageError } from '../../syntax/usage-error.js'
 import { directoryArgument, rateOption, runOption } from './backup.js'
 import { onlyGiven } from '../../../base/undefined-options.js'
-import type {
-  PlannedStream,
-  RestoredStream,
-  RestorePlan,
-  RestoreReport,
-  StreamPart
-} from '../../../features/backup/index.js'
+import type { PlannedStream, RestorePlan, RestoreReport, StreamPart } from '../../../features/backup/index.js'
 
 export const command = defineCommand(
   'restore <directory>',
@@ -33,10 +27,6 @@ export const command = defineCommand(
           describe:
             'name of a stream to restore with its groups and pipelines, even if it is purged; can be repeated [default: all that lack a majority or segments]'
         })
-        .option(
-          'prefix',
-          textOption('create copies with new ids instead, with this text before their names; also in another cluster')
-        )
         .option(
           'archive',
           textOption(
@@ -82,7 +72,6 @@ export const command = defineCommand(
         directory,
         run,
         stream: streams,
-        prefix,
         archive,
         takeOver,
         acceptErased,
@@ -94,12 +83,6 @@ export const command = defineCommand(
         rate: bytesPerSecond
       }
     ) => {
-      if (prefix != null && (recoveryKey != null || keepAll || skip != null)) {
-        throw new UsageError('--recovery-key, --keep-all and --skip apply to recoveries, and --prefix creates copies')
-      }
-      if (prefix != null && archive != null) {
-        throw new UsageError("--archive can't be combined with --prefix, because copies come from the backup")
-      }
       if (archive == null && takeOver) {
         throw new UsageError('--take-over needs --archive')
       }
@@ -115,7 +98,6 @@ export const command = defineCommand(
           onlyGiven({
             run,
             streams,
-            prefix,
             archive: archive == null ? undefined : resolveLocation(terminal.cwd, archive),
             takeOver,
             acceptErased,
@@ -148,8 +130,8 @@ export const command = defineCommand(
             ...stream,
             recovery: recovery == null ? undefined : recoveryJson(recovery)
           }))
-        }, describeReport(report, prefix != null, planned))
-        checkComplete(report, prefix != null)
+        }, describeReport(report, planned))
+        checkComplete(report)
       }
     }
   }
@@ -261,24 +243,14 @@ function describeTorn ({ run, torn }: Pick<RestorePlan, 'run' | 'torn'>): string
  * @param planned - the streams that were already listed in the printed plan, and so get no line of their own here
  */
 function describeReport (
-  { run, moment, streams, backup, torn, newer }: RestoreReport,
-  areCopies: boolean,
+  { run, moment, streams, backup }: RestoreReport,
   planned: ReadonlySet<string>
 ): string[] {
   const all = byStream(streams)
-  const lines = ([name, parts]: [string, RestoredStream[]]): string[] => [
-    ...planned.has(name) ? [] : [`  ${name}: ${areCopies ? 'copied' : 'already restored'}`],
-    ...parts.some(part => part.hasLostSignatures === true)
-      ? [
-        `${name} doesn't require signatures, and its records have no author, because they were signed for the original`
-      ]
-      : []
-  ]
 
   return [
-    ...all.flatMap(lines),
-    ...areCopies ? [...describeTorn({ run, torn }), ...describeNewer({ newer })] : [],
-    `${areCopies ? 'copied' : 'restored'} ${formatCount(all.length, 'stream')}${
+    ...all.filter(([name]) => !planned.has(name)).map(([name]) => `  ${name}: already restored`),
+    `restored ${formatCount(all.length, 'stream')}${
       moment == null ? '' : ` as of ${moment.toISOString()},`
     } from run ${run}`,
     ...streams.some(({ recovery }) => recovery != null)
@@ -291,7 +263,7 @@ function describeReport (
 }
 
 /** @throws {Error} if the restore is incomplete. The message lists everything that wasn't restored */
-function checkComplete ({ streams, skipped, damage }: RestoreReport, areCopies: boolean): void {
+function checkComplete ({ streams, skipped, damage }: RestoreReport): void {
   const divided = new Set(
     streams.filter(part => isPartition(part) && part.name !== part.partOf).map(part => part.partOf)
   )
@@ -302,11 +274,7 @@ function checkComplete ({ streams, skipped, damage }: RestoreReport, areCopies: 
       { name, missing }
     ) =>
       missing.map(({ from, to }) =>
-        areCopies
-          ? `${name} lacks the blocks that its original had at the heights ${from} to ${
-            to - 1
-          }, because this run doesn't have them`
-          : `${name} lacks the heights ${from} to ${to - 1}: restore them from another backup, or trim them`
+        `${name} lacks the heights ${from} to ${to - 1}: restore them from another backup, or trim them`
       )
     )
   ]

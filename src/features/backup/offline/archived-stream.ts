@@ -26,9 +26,12 @@ import {
   parseToken,
   recoveryOf,
   streamIdOf,
+  survivorProducerOf,
   verifyProof
 } from '../../../chain/index.js'
 import { toBlocks, VerifiedBatch } from '../../../client/read/block.js'
+import { bySegment, survivorsIn } from '../../../client/read/generation-reader.js'
+import { SurvivorBatch } from '../../../client/read/survivor-batch.js'
 import { HEIGHTS_AHEAD_MAX, mayBeTime, timeAsHeightError, timestampOf } from '../../../client/read/place.js'
 import { lossBefore } from '../../../client/read/resumed-read.js'
 import { proofBlocksOf } from '../../../client/read/proof-blocks-of.js'
@@ -62,6 +65,7 @@ import type { SegmentCopy, StreamSource } from '../../../client/admin/stream-sou
 import type { CallOptions } from '../../../client/options.js'
 import type { StreamBlock } from '../../../client/read/block.js'
 import type { ProveOptions, ReadOptions, VerifyOptions } from '../../../client/read/read-options.js'
+import type { ReadBatch } from '../../../client/read/survivor-batch.js'
 import type { VerifyResult } from '../../../client/read/verify.js'
 import type { From } from '../../../client/validators.js'
 import type { CheckedSeal } from '../../../protocols/directory/seal-walk.js'
@@ -219,7 +223,7 @@ export class ArchivedStream {
   }
 
   /** Like `stream`, but yields the blocks of up to 1 MiB of frames at a time. */
-  batches (options: ArchivedReadOptions = {}): AsyncGenerator<VerifiedBatch, void, undefined> {
+  batches (options: ArchivedReadOptions = {}): AsyncGenerator<ReadBatch, void, undefined> {
     const checked = checkedRange(READ_OPTIONS.of(options), 'until')
     checkStart(checked)
     const { authors, signal = NEVER } = checked
@@ -398,12 +402,32 @@ export class ArchivedStream {
   ): AsyncGenerator<VerifiedBatch, void, undefined> {
     const stream = await this.#parts.open(companion, { signal })
     let last: Frame | undefined
-    for await (const batch of stream.batches({ from: planHeight, until: manifestHeight + 1, signal })) {
+    for await (const batch of stream.#batches(planHeight, manifestHeight + 1, signal)) {
       last ??= batch.frames.find(({ end }) => end > manifestHeight)
       yield batch
     }
     if (last == null || !bytesEqual(last.lastHash, manifestHash)) {
       throw new BrokenChainError(`the companion of ${this.name} lacks the generation that it names`, manifestHeight)
+    }
+  }
+
+  /** Yields the records below the height `until` that a compaction has kept. */
+  async *#survivors (
+    compacted: Compacted,
+    until: Height,
+    signal: AbortSignal | undefined
+  ): AsyncGenerator<SurvivorBatch, void, undefined> {
+    const { producer } = survivorProducerOf(compacted.planHash)
+    const { descriptorBytes } = this.#newest
+    let from = 0
+    for await (const { frames, confirmedBy } of this.#generation(compacted, signal)) {
+      const origin = { descriptorBytes, horizon: this.#kept.height, node: '', confirmedBy }
+      const own = frames.filter(frame => frame.kind === BlockKind.data && bytesEqual(frame.producer, producer))
+      for (const survivors of bySegment(survivorsIn(own, from, until))) {
+        const to = survivors.at(-1)!.height + 1
+        yield new SurvivorBatch(origin, survivors[0]!.segment, survivors, from, to)
+        from = to
+      }
     }
   }
 
@@ -423,7 +447,7 @@ export class ArchivedStream {
 
   async *#read (
     { from = 'start', after, until, limit, signal }: ReturnType<typeof READ_OPTIONS.of>
-  ): AsyncGenerator<VerifiedBatch, void, undefined> {
+  ): AsyncGenerator<ReadBatch, void, undefined> {
     const start = await unlessAborted(this.#heightOf(after ?? from), signal) + Number(after != null)
     const end = until == null ? Infinity : await unlessAborted(this.#heightOf(until), signal)
     // As in a cluster, a range that begins at a time or at the end may be empty.
@@ -431,7 +455,17 @@ export class ArchivedStream {
       checkOrder(start - Number(after != null), end, 'until')
     }
     let left = limit === 0 ? Infinity : limit
-    for await (const whole of this.#batches(start, end, signal, 0)) {
+    const { compacted } = this.#newest.descriptor
+    const hasSurvivors = compacted != null && from === 'start' && after == null
+    for await (const whole of hasSurvivors ? this.#survivors(compacted, end, signal) : []) {
+      const batch = whole.first(left)
+      yield batch
+      left -= batch.count
+      if (left === 0) {
+        return
+      }
+    }
+    for await (const whole of this.#batches(hasSurvivors ? this.#kept.height : start, end, signal, 0)) {
       const batch = whole.first(left)
       const refused = await this.#firstRefused(erasedIn(batch))
       yield refused == null ? batch : new VerifiedBatch({ ...batch, to: refused.from })
@@ -695,7 +729,7 @@ export class ArchivedStream {
     return this.#newest.descriptor.compacted == null
       ? new TrimmedError(this.id, height, id)
       : new InvalidArgumentError(
-        `${this.name} is compacted below height ${height}, and only a cluster can read its survivors. Read from that height, or restore the backup`
+        `${this.name} is compacted below height ${height}, and only a cluster can find a position among its survivors. Read from the start, or from that height`
       )
   }
 

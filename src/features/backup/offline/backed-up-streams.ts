@@ -8,14 +8,19 @@ import type { SegmentCopy, StreamSource } from '../../../client/admin/stream-sou
 import type { BackedUpStream } from '../folder/manifest.js'
 import type { StoredStreams } from './stored-streams.js'
 
-/** Returns the streams in the newest run of a backup. */
+interface BackupReadOptions {
+  readonly run?: number | undefined
+  readonly trustKeys?: readonly string[] | undefined
+  readonly acceptUnsigned: boolean
+}
+
+/** Returns the streams in one run of a backup. */
 export async function backedUpStreams (
   store: ObjectStore,
-  trustKeys: readonly string[] | undefined,
-  acceptUnsigned: boolean
+  { run, trustKeys, acceptUnsigned }: BackupReadOptions
 ): Promise<StoredStreams> {
   const folder = await BackupFolder.open(store, trustKeys)
-  const { streams } = await folder.manifest()
+  const { streams } = await folder.manifest(run)
 
   return {
     geneses: async () => streams.map(({ genesis }) => fromBase64(genesis)),
@@ -35,7 +40,9 @@ export async function backedUpStreams (
         return { genesisBytes, source }
       }
 
-      return { genesisBytes, source: acceptUnsigned ? withUnsigned(source, stream) : refusingUnsigned(source, stream) }
+      const withEnd = acceptUnsigned ? withUnsigned : refusingUnsigned
+
+      return { genesisBytes, source: withEnd(source, stream) }
     }
   }
 }

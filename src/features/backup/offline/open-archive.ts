@@ -4,7 +4,7 @@ import { checkMarker, listEvidence, listStream } from '../../archive/store/layou
 import { openStore } from '../../archive/store/open-store.js'
 import { systemClock } from '../../../base/clock.js'
 import { BlockNotFoundError, InvalidArgumentError } from '../../../base/errors.js'
-import { abortSignal, callback, flag, listOf, objectWith, Options } from '../../../base/options.js'
+import { abortSignal, callback, flag, listOf, objectWith, Options, whole } from '../../../base/options.js'
 import {
   decodeGenesis,
   isHashId,
@@ -27,6 +27,8 @@ import type { CallOptions } from '../../../client/options.js'
 import type { ArchiveFork, StoredStreams } from './stored-streams.js'
 
 export interface OpenArchiveOptions {
+  /** the number of the run to read, if the location is a backup @default the newest run */
+  readonly run?: number
   /**
    * Blocks that lack their data are skipped if a majority of their shards has signed their erasure, and otherwise fail
    * the call. With this option, they are skipped in either case. Use it with care, because the data may never have been
@@ -69,6 +71,7 @@ export interface ArchivedStreamSummary {
 const OPTIONS = new Options(
   'openArchive',
   {
+    run: whole(1).notUndefined('read the newest run'),
     acceptErased: flag.or(false),
     acceptUnsigned: flag.or(false),
     onErased: callback(),
@@ -80,8 +83,7 @@ const OPTIONS = new Options(
 )
 
 /**
- * Opens an archive or a backup for reading, without a cluster. Close it after use. A backup is read as of its newest
- * run.
+ * Opens an archive or a backup for reading, without a cluster. Close it after use.
  *
  * @param location - `s3://BUCKET/PREFIX`, a directory, or the `https://` URL of a bucket that anyone may read and list.
  *   Browsers can only open the last kind, and no backups
@@ -96,9 +98,12 @@ export async function openArchive (location: string, options: OpenArchiveOptions
   const store = openStore(location, { env: checked.env })
   try {
     const marker = await checkMarker(store, { signal: checked.signal })
+    if (marker.format === 'archive' && checked.run != null) {
+      throw new InvalidArgumentError(`${store.location} is an archive, and only a backup has runs. Leave out the run`)
+    }
     const verify = trusting(verifySignature, checked.trustKeys)
     const streams = marker.format === 'backup'
-      ? await backedUpStreams(store, checked.trustKeys, checked.acceptUnsigned)
+      ? await backedUpStreams(store, checked)
       : archivedStreams(store, verify, checked.onFork)
 
     return new Archive({ ...checked, store, marker, streams, verify })

@@ -57,11 +57,6 @@ export async function isOfWholeCluster (runs: Runs, state: CatalogState): Promis
   return false
 }
 
-/** Like `runToRecover`, for copies. */
-export async function runToCopy (runs: Runs, names: readonly string[] | undefined): Promise<Runs> {
-  return names == null ? await runOfAll(runs) : await runOfNamed(runs, names)
-}
-
 async function runOfAll (runs: Runs): Promise<Runs> {
   const hasAllStreams = ({ missing }: Manifest): boolean => missing == null
   // A run from stopped nodes was added for this very restore, and its holes are often in the archive.

@@ -6,11 +6,10 @@ import { subjectOf } from '../../../access/users.js'
 import { fromBase64 } from '../../../chain/index.js'
 import { access } from '../../../cluster/state/access.js'
 import { foundCatalog, partOf } from '../../../cluster/state/catalog-state.js'
-import { erasures, erasuresOf } from '../../../cluster/state/erasures.js'
 import { recordOf, streams } from '../../../cluster/state/streams.js'
 import { applyNew, replayCatalog } from '../sources/catalog-replay.js'
 import type { Rule, StreamLists } from '../../../access/rules.js'
-import type { CatalogCommand, HeightRange, StreamId } from '../../../chain/index.js'
+import type { CatalogCommand, StreamId } from '../../../chain/index.js'
 import type { FormerEntry } from '../../../chain/pb/catalog.pb.js'
 import type { CatalogState } from '../../../cluster/state/catalog-state.js'
 import type { NamedStream } from '../../../cluster/state/streams.js'
@@ -45,60 +44,6 @@ export async function formerEntries (
     stream,
     entryOf(state, locked.has(named.name) ? { ...named, isLockOrdered } : named)
   ]))
-}
-
-/**
- * Returns the latest lists of writers, readers and admins, including those of the streams in `ids` that were purged.
- *
- * @param cluster - the client's cluster
- * @param state - the newest known state of the catalog of the backup's cluster
- */
-export async function latestLists (
-  ids: readonly StreamId[],
-  restoring: Restoring,
-  cluster: StreamId,
-  state: CatalogState
-): Promise<ReadonlyMap<StreamId, StreamLists>> {
-  const { lists } = partOf(state, access)
-  const purged = ids.filter(id => !lists.has(id))
-  if (purged.length === 0) {
-    return lists
-  }
-  const replayed = await replay(restoring, cluster, first => purgedKeeper(purged, first))
-
-  return partOf(replayed.state, access).lists
-}
-
-/**
- * Returns the heights of all erasures that were requested in these streams, including those that the catalog's state
- * has dropped since a stream was purged. The parameters are those of `latestLists`.
- */
-export async function requestedErasures (
-  ids: readonly StreamId[],
-  restoring: Restoring,
-  cluster: StreamId,
-  state: CatalogState
-): Promise<ReadonlyMap<StreamId, readonly HeightRange[]>> {
-  const requested = new Map(ids.map(id => [id, requestedIn(state, id)]))
-  const dropped = ids.filter(id => partOf(state, erasures).dropped.has(id))
-  if (dropped.length > 0) {
-    await replay(restoring, cluster, earlier => ({
-      before (command) {
-        if (isPurge(command)) {
-          const { byId } = partOf(earlier, streams)
-          for (const id of dropped.filter(id => byId.get(id)?.purgeAt != null)) {
-            requested.set(id, requestedIn(earlier, id))
-          }
-        }
-      }
-    }))
-  }
-
-  return requested
-}
-
-function requestedIn (state: CatalogState, stream: StreamId): HeightRange[] {
-  return erasuresOf(partOf(state, erasures), stream).flatMap(({ runs }) => runs)
 }
 
 /**

@@ -11,9 +11,8 @@ import { clusterWithRights } from '../copy/check-rights.js'
 import { holesOf, lackedBy, timelineOf } from '../folder/manifest.js'
 import { Pace } from '../copy/pace.js'
 import { checkNotDrill, takeOver } from './attach-archive.js'
-import { isOfWholeCluster, runToCopy, runToRecover } from './choose-run.js'
+import { isOfWholeCluster, runToRecover } from './choose-run.js'
 import { predatesRestore } from './compare-with-run.js'
-import { copyStreams } from './copy.js'
 import { checkContinued, planRestore } from './plan.js'
 import { StageRecoverer } from './recover.js'
 import { Runs } from './runs.js'
@@ -33,7 +32,6 @@ const RESTORE_OPTIONS = new Options(
   {
     run: whole(1).notUndefined('let the restore choose the run'),
     streams: listOf(text(STREAM_NAME_BYTES_MAX)).notUndefined('restore all streams'),
-    prefix: text(STREAM_NAME_BYTES_MAX, 0).notUndefined('restore the streams under their own names'),
     archive: text(LOCATION_LENGTH_MAX),
     takeOver: flag,
     acceptErased: flag,
@@ -66,8 +64,8 @@ const RESTORE_OPTIONS = new Options(
  *
  * A stream that can't be restored doesn't stop the others: see `skipped` and `missing` in the report.
  *
- * @throws {InvalidArgumentError} before anything changes, if the backup is of another cluster and there is no `prefix`,
- *   it lacks a named stream, a stream accepts none of the given recovery keys, a copy's name is taken, the archive
+ * @throws {InvalidArgumentError} before anything changes, if the backup is of another cluster,
+ *   it lacks a named stream, a stream accepts none of the given recovery keys, the archive
  *   lacks erased data without `acceptErased`, or a test of the restore would take the archive over without `takeOver`
  * @throws {InvalidArgumentError} without `run`, if no run has all streams, an interrupted restore has used another
  *   run or archive, or the former nodes were backed up after the catalog was restored
@@ -80,12 +78,7 @@ export async function restore (
   given: RestoreOptions = {}
 ): Promise<RestoreReport> {
   const options = RESTORE_OPTIONS.of(given)
-  const { run: chosen, prefix, bytesPerSecond, onProgress, signal = new AbortController().signal } = options
-  if (options.archive != null && prefix != null) {
-    throw new InvalidArgumentError(
-      "restore: archive can't be combined with prefix, because copies come from the backup"
-    )
-  }
+  const { run: chosen, bytesPerSecond, onProgress, signal = new AbortController().signal } = options
   const archive = options.archive == null ? undefined : openStore(options.archive)
   const store = new CachingStore(openStore(directory))
   const opened = await Runs.open(await BackupFolder.open(store, client.trustKeys), chosen)
@@ -109,14 +102,9 @@ export async function restore (
       onProgress?.(progress)
     }
   }
-  if (prefix != null) {
-    const runs = chosen == null ? await runToCopy(opened, options.streams) : opened
-    const copied = await copyStreams({ ...restoring, runs }, prefix, cluster)
-    return withTrueMoment({ ...await describeRun(runs, opened.chosen), ...copied, maySkip: [], damage: [] })
-  }
   if (cluster !== opened.folder.cluster) {
     throw new InvalidArgumentError(
-      `The backup is of cluster ${opened.folder.cluster}, and this is ${cluster}. To continue that cluster, create its nodes with: catenary cluster init DIRECTORY --restore ${directory}. To copy its streams to this one, pass a prefix`
+      `The backup is of cluster ${opened.folder.cluster}, and this is ${cluster}. To continue that cluster, create its nodes with: catenary cluster init DIRECTORY --restore ${directory}`
     )
   }
   if (chosen == null) {

@@ -21,14 +21,6 @@ export interface RestoreOptions {
    */
   readonly streams?: readonly string[]
   /**
-   * Restores copies of the streams instead of the streams themselves, and puts this text before each copy's name. That
-   * works even in another cluster. A copy has a new id, new timestamps and tokens, and no groups. The text may be
-   * empty.
-   *
-   * @default none
-   */
-  readonly prefix?: string
-  /**
    * The URL or the directory of the cluster's archive, which all nodes must have as their `archive`. The cluster takes
    * the archive over. Archived segments stay there, and streams also keep the archived segments that are newer than the
    * backup.
@@ -174,8 +166,6 @@ export interface RestoredStream extends StreamPart {
   readonly recovery: Recovery | undefined
   /** the heights of segments that neither a node, the archive nor the backup has intact. Reads of them fail */
   readonly missing: readonly HeightRange[]
-  /** true for a copy whose original requires signatures. The copy doesn't, and its records have no author */
-  readonly hasLostSignatures?: boolean
 }
 
 export interface RestoreReport extends Omit<RestorePlan, 'streams' | 'unknown' | 'later'> {

@@ -78,8 +78,7 @@ export class IdRecords {
    * Returns a record with an id, and what is left of the other records of its list.
    *
    * Any writer can store a false count. So only the records of the same producer are returned: a caller that can't read
-   * must not learn whether it has guessed another writer's record. A record's place follows from its sequence, which
-   * also holds in a restored copy, where the erased records are left out.
+   * must not learn whether it has guessed another writer's record. A record's place follows from its sequence.
    *
    * @param committedEnd - the height below which the partition is committed
    * @throws {BusyError} if the heights can't all be read

@@ -217,19 +217,22 @@ describeServer('SeaweedFS', server => {
     expect(await server().request('GET', '/versioned?versions')).not.to.contain('DeleteMarker')
   })
 
-  it('hides an object under object lock, and still lists its version', async () => {
+  it('hides a locked object behind one marker, and deletes its version once the lock has ended', async () => {
     await server().request('PUT', '/locked', { headers: { 'x-amz-bucket-object-lock-enabled': 'true' } })
     const store = server().open('locked')
-    const until = new Date(Date.now() + 86_400_000).toISOString()
-    await store.put('s/1', fromText('a'), {
-      headers: { 'x-amz-object-lock-mode': 'COMPLIANCE', 'x-amz-object-lock-retain-until-date': until }
-    })
-    await store.remove('s/1')
-    await store.remove('s/1')
+    const lock = { mode: 'COMPLIANCE', untilMs: 1000 * Math.ceil(Date.now() / 1000 + 4) }
+    await store.put('s/1', fromText('a'), { lock })
+    expect(await store.lockOf({ key: 's/1' })).to.deep.equal(lock)
+    expect([await store.remove('s/1'), await store.remove('s/1')]).to.deep.equal(['retained', 'retained'])
 
+    const versions = await listed(store, '', { versions: true })
     expect(await store.get('s/1')).to.equal(undefined)
-    expect((await listed(store, '', { versions: true })).map(({ key, version }) => [key, version != null]))
-      .to.deep.equal([['s/1', true]])
+    expect(versions.map(({ key, version }) => [key, version != null])).to.deep.equal([['s/1', true]])
+    expect(await store.lockOf(versions[0]!)).to.deep.equal(lock)
+    expect((await server().request('GET', '/locked?versions')).match(/<DeleteMarker>/g)).to.have.length(1)
+    await systemClock.delay(lock.untilMs + 100 - Date.now())
+    expect(await store.remove('s/1')).to.equal('deleted')
+    expect(await server().request('GET', '/locked?versions')).not.to.contain('<Key>')
   })
 
   it('finds a lifecycle rule that expires its objects', async () => {

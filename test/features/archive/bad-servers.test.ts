@@ -16,6 +16,7 @@ import type { Clock } from '../../../src/base/clock.js'
 type Answer = (response: ServerResponse, request: IncomingMessage) => void
 
 const RANGE = { range: { from: 2, to: 5 } }
+const NO_VERSIONS = '<ListVersionsResult></ListVersionsResult>'
 
 function answer (status: number, body = '', headers: Record<string, string> = {}): Answer {
   return response => response.writeHead(status, headers).end(body)
@@ -105,7 +106,7 @@ describe('a bucket whose server misbehaves', () => {
   })
 
   it('uses one connection for consecutive requests', async () => {
-    answers = [(response, request) => request.resume().on('end', () => response.end('a'))]
+    answers = [(response, request) => request.resume().on('end', () => response.end(NO_VERSIONS))]
     await store.put('a', fromText('a'))
     await store.get('a')
     await store.remove('a')
@@ -166,6 +167,16 @@ describe('a bucket whose server misbehaves', () => {
     answers = [page(['prod/s/', 'prod/s/a&amp;&#34;&#x27;', 'prod/t', 'other/s/1'])]
 
     expect(await keysIn(store, 's/')).to.deep.equal(['s/a&"\''])
+  })
+
+  it("deletes the versions of an object even if the server's answer doesn't show that it has any", async () => {
+    const version =
+      '<Version><Key>prod/a</Key><VersionId>7</VersionId><LastModified>2026-01-01</LastModified></Version>'
+    const versions = answer(200, `<ListVersionsResult>${version}</ListVersionsResult>`)
+    answers = [versions, answer(204), versions, error(403, 'AccessDenied')]
+
+    expect(await store.remove('a')).to.equal('retained')
+    expect(requests.at(-1)).to.include({ method: 'DELETE', url: '/logs/prod/a?versionId=7' })
   })
 
   it("fails if it may not list versions, but not if the server doesn't have any", async () => {

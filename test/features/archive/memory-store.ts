@@ -7,7 +7,10 @@ import type {
   ListedObject,
   ListOptions,
   ObjectBody,
+  ObjectLock,
   ObjectStore,
+  PutOptions,
+  Removal,
   StoreOptions
 } from '../../../src/features/archive/store/object-store.js'
 import type { Clock } from '../../../src/base/clock.js'
@@ -15,6 +18,21 @@ import type { Clock } from '../../../src/base/clock.js'
 export interface StoredObject {
   readonly data: Uint8Array
   readonly modifiedMs: number
+  readonly lock?: ObjectLock | undefined
+}
+
+/** An earlier version of an object. */
+export interface StoredVersion extends StoredObject {
+  readonly key: string
+  readonly version: string
+}
+
+/** How a bucket with versions treats them. */
+export interface Versioning {
+  /** the default lock of a new object, in ms @default none */
+  readonly lockMs?: number
+  /** true for a policy that forbids deleting versions */
+  readonly refusesDeletions?: boolean
 }
 
 export type Operation = 'put' | 'get' | 'list' | 'remove'
@@ -23,8 +41,10 @@ export class MemoryStore implements ObjectStore {
   readonly location = 'memory'
   /** A test may change, add and delete objects. */
   readonly objects = new Map<string, StoredObject>()
-  /** earlier versions that `remove` can't delete, as in a bucket with object lock. A test adds them */
-  readonly versions: ListedObject[] = []
+  /** undefined for a bucket without versions. A test may change it */
+  versioning: Versioning | undefined
+  /** the versions of deleted and overwritten objects that the bucket keeps */
+  versions: StoredVersion[] = []
   readonly requests: Record<Operation, number> = { put: 0, get: 0, list: 0, remove: 0 }
   /** what `harmfulRules` returns */
   rules: string[] | undefined = []
@@ -33,12 +53,13 @@ export class MemoryStore implements ObjectStore {
   /** Runs before a request takes effect. It may delay the request, or throw. */
   before: (operation: Operation, key: string) => void | Promise<void> = () => {}
   readonly #clock: Pick<Clock, 'nowMicros'>
+  #lastVersion = 0
 
   constructor (clock: Pick<Clock, 'nowMicros'> = systemClock) {
     this.#clock = clock
   }
 
-  async put (key: string, body: Uint8Array | ObjectBody, options?: StoreOptions): Promise<void> {
+  async put (key: string, body: Uint8Array | ObjectBody, options?: PutOptions): Promise<void> {
     checkKey(key)
     const parts: Uint8Array[] = []
     for await (const chunk of body instanceof Uint8Array ? [body] : body.chunks) {
@@ -49,7 +70,11 @@ export class MemoryStore implements ObjectStore {
       throw new ArchiveUnavailableError(this.location, `${key} has ${data.length} bytes instead of ${body.bytes}`)
     }
     await this.#begin('put', key, options)
-    this.objects.set(key, { data, modifiedMs: Math.floor(this.#clock.nowMicros() / 1000) })
+    const modifiedMs = Math.floor(this.#clock.nowMicros() / 1000)
+    const lockMs = this.versioning?.lockMs
+    const defaultLock = lockMs == null ? undefined : { mode: 'COMPLIANCE', untilMs: modifiedMs + lockMs }
+    this.#hide(key)
+    this.objects.set(key, { data, modifiedMs, lock: options?.lock ?? defaultLock })
   }
 
   async get (key: string, options: GetOptions = {}): Promise<Uint8Array | undefined> {
@@ -71,13 +96,35 @@ export class MemoryStore implements ObjectStore {
       bytes: data.length,
       modifiedMs
     }))
-    yield* [...current, ...options.versions === true ? this.versions : []].filter(({ key }) => key.startsWith(prefix))
+    const versions = this.versions.map(({ key, version, data, modifiedMs }) => ({
+      key,
+      version,
+      bytes: data.length,
+      modifiedMs
+    }))
+    yield* [...current, ...options.versions === true ? versions : []].filter(({ key }) => key.startsWith(prefix))
   }
 
-  async remove (key: string, options?: StoreOptions): Promise<void> {
+  async remove (key: string, options?: StoreOptions): Promise<Removal> {
     checkKey(key)
     await this.#begin('remove', key, options)
-    this.objects.delete(key)
+    this.#hide(key)
+    const nowMs = this.#clock.nowMicros() / 1000
+    const isKept = ({ lock }: StoredVersion): boolean =>
+      this.versioning?.refusesDeletions === true || (lock?.untilMs ?? 0) > nowMs
+    this.versions = this.versions.filter(version => version.key !== key || isKept(version))
+
+    return this.versions.some(version => version.key === key) ? 'retained' : 'deleted'
+  }
+
+  async lockOf (
+    { key, version }: Pick<ListedObject, 'key' | 'version'>,
+    options?: StoreOptions
+  ): Promise<ObjectLock | undefined> {
+    await this.#begin('get', key, options)
+    const stored = version == null ? this.objects.get(key) : this.versions.find(one => one.version === version)
+
+    return stored?.lock
   }
 
   async harmfulRules (): Promise<string[] | undefined> {
@@ -85,6 +132,15 @@ export class MemoryStore implements ObjectStore {
   }
 
   close (): void {}
+
+  /** Deletes an object. With versioning, it becomes an earlier version. */
+  #hide (key: string): void {
+    const stored = this.objects.get(key)
+    this.objects.delete(key)
+    if (stored != null && this.versioning != null) {
+      this.versions.push({ ...stored, key, version: String(++this.#lastVersion) })
+    }
+  }
 
   async #begin (operation: Operation, key: string, options: StoreOptions | undefined): Promise<void> {
     options?.signal?.throwIfAborted()

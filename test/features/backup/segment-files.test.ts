@@ -2,6 +2,7 @@ import { expect } from 'chai'
 import { framesOfSegment, verifySegment } from '../../../src/features/backup/sources/backed-up-frames.js'
 import { BackupFolder } from '../../../src/features/backup/folder/backup-folder.js'
 import { eraseInFiles } from '../../../src/features/backup/folder/erase-files.js'
+import { countRetained, removeRetained } from '../../../src/features/backup/folder/retained-files.js'
 import { SegmentWriter } from '../../../src/features/backup/copy/segment-writer.js'
 import { ArchiveUnavailableError, InvalidBackupError } from '../../../src/base/errors.js'
 import { encodeCertificate, fromText, toBase64 } from '../../../src/chain/index.js'
@@ -172,6 +173,19 @@ describe('the files of segments in a backup', () => {
     expect(names()).to.deep.equal(['0-1.segment', '1-open-3-5.frames'])
     expect([keysWith(1).length, keysWith(4).length]).to.deep.equal([1, 1])
     expect(await heightsUpTo(chain.frames[2]!)).to.deep.equal([0, 1, 2])
+  })
+
+  it("aren't uploaded with erased data again, and lose their versions once the bucket allows it", async () => {
+    store.versioning = { refusesDeletions: true }
+    append()
+    await copy(0)
+    await chain.seal([0, 1, 2])
+    await copy(0, { erased: { heights: [{ from: 0, to: 1 }], isCompanion: false } })
+    expect([names(), keysWith(0)]).to.deep.equal([['0-1.segment'], []])
+    expect(countRetained(await removeRetained(store))).to.equal(1)
+
+    store.versioning = {}
+    expect([countRetained(await removeRetained(store)), store.versions]).to.deep.equal([0, []])
   })
 
   it('lose erased data after a run that was killed between the copy and the deletion', async () => {

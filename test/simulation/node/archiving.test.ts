@@ -484,12 +484,41 @@ describe('nodes with an archive', () => {
     // only a version is left of an object that someone has deleted
     const [byHand, removed] = [keyOf(3), [] as string[]]
     cluster.bucket.memory.objects.delete(byHand)
-    cluster.bucket.memory.versions.push({ key: byHand, bytes: 1, modifiedMs: 0, version: 'earlier' })
+    cluster.bucket.memory.versions.push({ key: byHand, data: new Uint8Array(1), modifiedMs: 0, version: 'earlier' })
     cluster.bucket.onRemoved = key => removed.push(key)
     await cluster.until(orders.remove({ graceMs: 0 }))
     await cluster.pass(12_000)
     expect(removed).to.include(byHand)
     expect(keys('streams/')).to.deep.equal([unknown])
+  })
+
+  it('delete the locked versions of trimmed and purged streams once their locks have ended', async () => {
+    await start(() => {
+      cluster.maintenance = { archiveSweepEveryMs: 5_000 }
+      cluster.bucket.memory.versioning = { lockMs: 60_000 }
+    })
+    await enable()
+    await fill(4)
+    await cluster.pass(3_000)
+    const versions = (): string[] =>
+      cluster.bucket.memory.versions.map(({ key }) => key).filter(key => key.endsWith('.segment'))
+    const [trimmed, byHand] = [keyOf(0), keyOf(1)]
+    const { segments } = await cluster.until(orders.info())
+    await cluster.until(orders.trim({ before: segments[1]!.baseHeight }))
+    await cluster.bucket.memory.remove(byHand)
+    await cluster.pass(16_000)
+    expect(versions()).to.have.members([trimmed, byHand])
+    expect(await report()).to.include({ retainedObjects: 1 })
+
+    await cluster.pass(60_000)
+    expect(versions(), 'the way back after a mistake').to.deep.equal([byHand])
+    await fill(6)
+    await cluster.pass(3_000)
+    await cluster.until(orders.remove({ graceMs: 0 }))
+    await cluster.pass(12_000)
+    expect([keys('streams/'), versions().length > 0]).to.deep.equal([[], true])
+    await cluster.pass(60_000)
+    expect(versions()).to.deep.equal([])
   })
 
   it('state an erasure only once no object, version or temporary file has the data', async () => {
@@ -499,7 +528,8 @@ describe('nodes with an archive', () => {
     await cluster.pass(3_000)
     const [old] = cluster.bucket.objectsOf(orders.id)
     const temporary = `${old!.key}.${'a'.repeat(12)}.tmp`
-    cluster.bucket.memory.versions.push({ key: old!.key, bytes: old!.bytes, modifiedMs: 0, version: 'locked' })
+    const lock = { mode: 'COMPLIANCE', untilMs: Number.MAX_SAFE_INTEGER }
+    cluster.bucket.memory.versions.push({ ...old!, data: new Uint8Array(1), version: 'locked', lock })
     put(temporary, undefined, Number.MAX_SAFE_INTEGER)
     await cluster.until(orders.erase([heights[0]!], { delayMs: 0 }))
     await cluster.pass(2_000)

@@ -59,9 +59,11 @@ export class SimBucket {
     ).filter(object => object.stream === stream).sort((a, b) => a.key < b.key ? -1 : 1)
   }
 
-  /** Returns the keys of the objects that contain a text. */
+  /** Returns the keys of the objects and earlier versions that contain a text. */
   keysWith (text: string, memory = this.memory): string[] {
-    return [...memory.objects].filter(([, { data }]) => viewOf(data).includes(text)).map(([key]) => key)
+    const current = [...memory.objects].map(([key, { data }]) => ({ key, data }))
+
+    return [...current, ...memory.versions].filter(({ data }) => viewOf(data).includes(text)).map(({ key }) => key)
   }
 
   /** Flips a bit in the data of an object's blocks. */
@@ -118,11 +120,11 @@ export class SimBucket {
 
     return {
       location: 'bucket',
-      put: async (key, body) => {
+      put: async (key, body, options) => {
         const data = await bytesOf(body)
         await request('put', key, async (memory, fault) => {
           if (fault !== 'lost') {
-            await memory.put(key, data)
+            await memory.put(key, data, { lock: options?.lock })
           }
           const prefix = key.slice(0, key.indexOf('-') + 1)
           const isSpared = [...this.damaged].filter(other => other.startsWith(prefix)).length >= DAMAGED_MAX
@@ -148,12 +150,13 @@ export class SimBucket {
           return listed
         })
       },
-      remove: async key => {
+      remove: async key =>
         await request('remove', key, async memory => {
-          await memory.remove(key)
+          const removal = await memory.remove(key)
           this.onRemoved(key)
-        })
-      },
+          return removal
+        }),
+      lockOf: async object => await request('get', object.key, async memory => await memory.lockOf(object)),
       harmfulRules: async () => await this.memory.harmfulRules(),
       close: () => {}
     }

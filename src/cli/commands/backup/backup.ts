@@ -175,7 +175,7 @@ export const command = defineCommand(
       ).finally(() => {
         progress.stop()
       })
-      const { run, moment, streams, groups, bytes, removed, trimmed, recoveryKeys, outdated } = report
+      const { run, moment, streams, groups, bytes, removed, retained, trimmed, recoveryKeys, outdated } = report
       if (run === 1) {
         output.note(
           `A restore needs one of these recovery keys: ${
@@ -195,6 +195,10 @@ export const command = defineCommand(
           }. To erase a key there as well, repeat the erasure with --backup ${directory}`
         ),
         ...removed.map(name => `${name} was removed during the backup, and isn't in it`),
+        ...retained === 0 ? [] : [
+          `the bucket still keeps versions of ${formatCount(retained, 'deleted file')}. ` +
+          'A later run deletes them, once no lock or policy forbids it'
+        ],
         `backed up ${formatCount(streams, 'stream')} and ${
           formatCount(groups, 'group')
         } as of ${moment.toISOString()}: run ${run}, ${formatSize(bytes)} were new`

@@ -3,7 +3,8 @@
  * a sweep. The nodes that store a stream's newest segment take turns to sweep the stream. The catalog's master also
  * renews the cluster's claim on the archive, and deletes the objects of purged streams.
  */
-import { isEvidence, listSegment, listStream, sealNameOf } from '../store/layout.js'
+import { isEvidence, listSegment, listStream, sealNameOf, supersedes } from '../store/layout.js'
+import { deletedVersions, lockEndsOf } from '../store/retained.js'
 import { isTemporary } from '../store/object-store.js'
 import { KeyedJob } from '../../../actors/runtime/keyed-job.js'
 import { ArchiveDamagedError } from '../../../base/errors.js'
@@ -43,6 +44,8 @@ const PAGE_SEALS = 256
 export interface Inspection {
   /** the objects of the sealed segments in the stream's chain, by segment number */
   readonly own: ReadonlyMap<number, readonly SegmentObject[]>
+  /** the versions that the bucket keeps of deleted objects in the stream's chain, which are trimmed or replaced */
+  readonly retained: readonly SegmentObject[]
   readonly others: readonly ListedObject[]
 }
 
@@ -63,6 +66,7 @@ interface Swept {
   uploaded: number
   foreign: number
   unknown: number
+  retained: number
 }
 
 export class ArchiveSweeper extends KeyedJob<string> {
@@ -95,10 +99,10 @@ export class ArchiveSweeper extends KeyedJob<string> {
   }
 
   /**
-   * Returns three counts from this node's last listing of a stream's objects: how many segments are uploaded, how many
-   * objects are from another history, and how many objects have unknown names.
+   * Returns four counts from this node's last listing of a stream's objects: how many segments are uploaded, and how
+   * many objects are from another history, have unknown names, or are retained.
    */
-  countsOf (stream: StreamId): Readonly<Pick<Swept, 'uploaded' | 'foreign' | 'unknown'>> | undefined {
+  countsOf (stream: StreamId): Readonly<Pick<Swept, 'uploaded' | 'foreign' | 'unknown' | 'retained'>> | undefined {
     return this.#streams.get(stream)
   }
 
@@ -164,7 +168,7 @@ export class ArchiveSweeper extends KeyedJob<string> {
 
   #sweptOf (stream: StreamId): Swept {
     const swept = this.#streams.get(stream) ??
-      { period: this.#periodOf(stream), trims: [], deletedBelow: 0, uploaded: 0, foreign: 0, unknown: 0 }
+      { period: this.#periodOf(stream), trims: [], deletedBelow: 0, uploaded: 0, foreign: 0, unknown: 0, retained: 0 }
     this.#streams.set(stream, swept)
 
     return swept
@@ -241,8 +245,10 @@ export class ArchiveSweeper extends KeyedJob<string> {
     // were uploaded too late to be in the listing.
     const sealed = sealedBelow(this.#runtime, stream)
     const archivedBelow = Math.min(sealed, catalog.archivedBelow(stream))
-    const { objects, others } = await listStream(this.#store, stream, { signal })
-    const known = objects.filter(({ number }) => number < sealed)
+    const listing = await listStream(this.#store, stream, { versions: true, signal })
+    const objects = listing.objects.filter(({ number }) => number < sealed)
+    const others = listing.others.filter(({ version }) => version == null)
+    const known = objects.filter(({ version }) => version == null)
     const ownObjects = await this.own(stream, known)
     const own = groupBy(ownObjects, ({ number }) => number)
     // A node that no longer has the stream doesn't learn of its trims, and would report trimmed segments as missing.
@@ -260,9 +266,13 @@ export class ArchiveSweeper extends KeyedJob<string> {
     }
     const foreign = known.length - ownObjects.length
     const unknown = others.filter(({ key }) => !isTemporary(key) && !isEvidence(key)).length
-    Object.assign(this.#sweptOf(stream), { uploaded: own.size, foreign, unknown })
+    // The version of a needed object isn't retained: it is the way back after a person has deleted the object.
+    const retained = (await this.own(stream, deletedVersions(objects))).filter(version =>
+      segments.isTrimmed(stream, version.number) || own.get(version.number)?.some(one => supersedes(one, version))
+    )
+    Object.assign(this.#sweptOf(stream), { uploaded: own.size, foreign, unknown, retained: retained.length })
 
-    return { own, others }
+    return { own, retained, others }
   }
 
   /** Checks a stream's damaged segments again without the usual pause. */
@@ -276,9 +286,9 @@ export class ArchiveSweeper extends KeyedJob<string> {
   /** Deletes the objects that a stream no longer needs, and verifies one of the remaining objects. */
   async #sweep (stream: StreamId, trimmedBelow: number): Promise<void> {
     const { catalog, segments, sealedSegments, clock } = this.#runtime
-    const { own, others } = await this.inspect(stream, this.signal)
+    const { own, retained, others } = await this.inspect(stream, this.signal)
     await this.removeAbandoned(others)
-    for (const { key } of [...own.values()].flat().filter(({ number }) => number < trimmedBelow)) {
+    for (const { key } of [...own.values(), retained].flat().filter(({ number }) => number < trimmedBelow)) {
       await this.#objects.remove(key)
     }
     // Besides writing new pages of seals (the objects that store a stream's seals), this call replaces lost pages, and
@@ -300,16 +310,25 @@ export class ArchiveSweeper extends KeyedJob<string> {
     // that has since left the cluster may have uploaded erased data, and no other check would find it.
     const isUnchecked = (number: number): boolean =>
       number >= catalog.archivedBelow(stream) && catalog.lastDue.has(stream)
-    for (
-      const number of kept.filter(number => number === chosen || own.get(number)!.length > 1 || isUnchecked(number))
-    ) {
-      await this.#objects.settle(await this.#objects.certified(stream, number)).catch((err: unknown) => {
+    const replaced = await this.#unlockedAmong(retained.filter(({ number }) => !segments.isTrimmed(stream, number)))
+    const hasSurplus = (number: number): boolean => own.get(number)!.length > 1 || replaced.has(number)
+    for (const number of kept.filter(number => number === chosen || hasSurplus(number) || isUnchecked(number))) {
+      const segment = await this.#objects.certified(stream, number)
+      await this.#objects.settle(segment, replaced.has(number)).catch((err: unknown) => {
         // If the segment is damaged, `settle` has already reported that, and a separate task checks the segment again.
         if (!(err instanceof ArchiveDamagedError)) {
           throw err
         }
       })
     }
+  }
+
+  /** Returns the numbers of the segments of which one of these versions is no longer locked. */
+  async #unlockedAmong (versions: readonly SegmentObject[]): Promise<Set<number>> {
+    const endsMs = await lockEndsOf(this.#store, versions, { signal: this.signal })
+    const nowMs = this.#runtime.clock.nowMicros() / 1000
+
+    return new Set(versions.filter((_, index) => endsMs[index]! <= nowMs).map(({ number }) => number))
   }
 
   /** Deletes the temporary files that crashed uploads have left. It deletes no other files in `listed`. */
@@ -345,7 +364,7 @@ export class ArchiveSweeper extends KeyedJob<string> {
 
   /**
    * Deletes the objects of newly purged streams. Once in each sweep period, it also deletes objects that were uploaded
-   * after their stream was purged.
+   * after their stream was purged, and the versions that a lock had kept.
    */
   async #removePurged (): Promise<void> {
     const { cluster, catalog } = this.#runtime
@@ -355,7 +374,7 @@ export class ArchiveSweeper extends KeyedJob<string> {
     this.#purgedPeriod ??= period
     const streams = new Set(fresh.length > LISTINGS_MAX ? [] : fresh)
     if (fresh.length > LISTINGS_MAX || (period !== this.#purgedPeriod && catalog.allStreams.purged.size > 0)) {
-      for await (const listed of this.#store.list('streams/', { signal })) {
+      for await (const listed of this.#store.list('streams/', { versions: true, signal })) {
         const stream = listed.key.split('/')[1] ?? ''
         if (isHashId(stream) && this.isPurged(stream)) {
           streams.add(stream)

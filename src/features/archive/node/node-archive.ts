@@ -220,7 +220,7 @@ export class NodeArchive {
         sweeper.retry(stream)
       }
       const all = damaged(stream)
-      const { uploaded = 0, foreign = 0, unknown = 0 } = sweeper?.countsOf(stream) ?? {}
+      const { uploaded = 0, foreign = 0, unknown = 0, retained = 0 } = sweeper?.countsOf(stream) ?? {}
       streams.push({
         stream,
         name,
@@ -234,7 +234,8 @@ export class NodeArchive {
         damagedCount: all.length,
         damaged: all.slice(0, ARCHIVE_DAMAGED_MAX).map(({ number, reason }) => ({ number, reason })),
         foreignObjects: Math.max(foreign, cutOffCount),
-        unknownNames: unknown
+        unknownNames: unknown,
+        retainedObjects: retained
       })
       if (streams.length === ARCHIVE_PAGE || clock.nowMs() >= untilMs) {
         break

@@ -5,6 +5,7 @@
  */
 import { ArchivedSegment, ObjectGoneError } from '../store/archived-segment.js'
 import { listSegment, sealNameOf, segmentPrefix, supersedes } from '../store/layout.js'
+import { replacementLock } from '../store/retained.js'
 import { writeSealPages } from '../store/seal-pages.js'
 import { framesOfStore, writeSegmentObject } from '../store/write-segment-object.js'
 import { paceBetweenAppends } from '../../../actors/maintenance/pace.js'
@@ -12,7 +13,7 @@ import { ArchiveDamagedError, BusyError, CatenaryError } from '../../../base/err
 import { bytesEqual } from '../../../chain/index.js'
 import { ArchiveEvidence } from './archive-evidence.js'
 import type { SegmentObject } from '../store/layout.js'
-import type { ObjectStore } from '../store/object-store.js'
+import type { ObjectLock, ObjectStore } from '../store/object-store.js'
 import type { Certificate, CertifiedSeal, DescribedSegment, HeightRange, StreamId } from '../../../chain/index.js'
 import type { ArchiveClaim } from './archive-claim.js'
 import type { ArchiveRuntime } from './archive-runtime.js'
@@ -116,7 +117,7 @@ export class SegmentObjects {
   async ensureUploaded (segment: CertifiedSegment): Promise<void> {
     await this.evidence.ensureLink(segment.stream, this.#signal)
     if (!await this.isUploaded(segment)) {
-      await this.#upload(segment, undefined)
+      await this.#upload(segment)
     }
   }
 
@@ -131,7 +132,8 @@ export class SegmentObjects {
 
   /**
    * Makes sure that a segment has a valid object without data that is due for erasure, and deletes the objects that the
-   * valid one supersedes. It reads the whole object, and uploads a new one if necessary.
+   * valid one supersedes. It reads the whole object, and uploads a new one if necessary. A locked object keeps such
+   * data until its lock ends: it couldn't be deleted, so a new object would only be one more locked copy.
    *
    * @param versions - also delete the earlier versions that the bucket keeps
    * @throws {ArchiveDamagedError} if there is no valid object, and this node can't upload one
@@ -178,18 +180,19 @@ export class SegmentObjects {
       }
     }
 
-    // A new object is uploaded if none is valid, or if the best one still has erased data. It is also uploaded if an
-    // invalid object has the same form (number of erased blocks) as the best one. Readers would try that invalid object
-    // first, and it may hold erased data.
-    if (
-      best == null || best.notErased(this.#due(segment)).length > 0 ||
-      invalid.some(({ object }) => object.form === best!.object.form)
-    ) {
+    const nowMs = this.#runtime.clock.nowMicros() / 1000
+    const hasErased = best != null && best.notErased(this.#due(segment)).length > 0
+    const lock = hasErased ? await this.#store.lockOf(best!.object, { signal: this.#signal }) : undefined
+    const isLocked = lock != null && lock.untilMs > nowMs
+    // Readers would try an invalid object first if it has the same form (number of erased blocks) as the best one. It
+    // may also hold erased data.
+    const isShadowed = invalid.some(({ object }) => object.form === best?.object.form)
+    if (best == null || isShadowed || (hasErased && !isLocked)) {
       const hasSource = best != null || this.#runtime.sealedSegments.serves(segment.segment)
       if (!hasSource || invalid.length >= INVALID_MAX) {
         throw invalid[0]?.err ?? noObjectError(segment)
       }
-      best = await this.verified(segment, await this.#upload(segment, best))
+      best = await this.verified(segment, await this.#upload(segment, best, replacementLock(lock, nowMs)))
     }
     await this.removeSuperseded(best.object, listed)
   }
@@ -302,7 +305,7 @@ export class SegmentObjects {
    * Uploads a segment without the data whose erasure is due. The frames come from this node's copy, or, if this node
    * has none, from `valid`, an existing object of the segment that was verified.
    */
-  async #upload (segment: CertifiedSegment, valid: ArchivedSegment | undefined): Promise<SegmentObject> {
+  async #upload (segment: CertifiedSegment, valid?: ArchivedSegment, lock?: ObjectLock): Promise<SegmentObject> {
     const { catalog, sealedSegments, scrubber, clock } = this.#runtime
     const { stream, certificate } = segment
     const signal = this.#signal
@@ -318,6 +321,7 @@ export class SegmentObjects {
           ? framesOfStore(async () => await sealedSegments.store(segment.segment))
           : valid.frames({ clock, signal }),
       due: this.#due(segment),
+      lock,
       paceCheck: this.#paceCheck,
       pace: async bytes => {
         isSending = true

@@ -68,11 +68,7 @@ export interface BucketAnswer {
   readonly isOk: boolean
   /** the error code in the XML body of an error response, such as `NoSuchKey` */
   readonly code: string | undefined
-  /**
-   * True if the response's headers show that this request has created or deleted a version of the object, or a delete
-   * marker. Only a bucket with versioning sends these headers.
-   */
-  readonly isVersioned: boolean
+  readonly header: HttpResponse['header']
   readonly body: Uint8Array
 }
 
@@ -162,10 +158,8 @@ export class BucketClient {
         ? await readRange({ ...response, chunks: watched(response.chunks) }, range, into)
         : await readUpTo(watched(response.chunks), (isOk ? bytesMax : undefined) ?? DOCUMENT_BYTES_MAX)
       const code = isOk ? undefined : /^\w{1,64}$/.exec(textOf(toText(bytes), 'Code') ?? '')?.[0]
-      const isVersioned =
-        (response.header('x-amz-version-id') ?? response.header('x-amz-delete-marker') ?? 'false') !== 'false'
 
-      return { status, isOk, code, isVersioned, body: bytes }
+      return { status, isOk, code, header: response.header, body: bytes }
     } catch (err) {
       throw stop.signal.aborted ? stop.signal.reason : err
     } finally {

@@ -51,6 +51,7 @@ export function countedStore (store: ObjectStore, meter: Meter): ObjectStore {
       }
     },
     remove: async (key, options) => await counted('remove', options?.signal, store.remove(key, options)),
+    lockOf: async (object, options) => await counted('get', options?.signal, store.lockOf(object, options)),
     harmfulRules: async options => await store.harmfulRules(options),
     close: () => {
       store.close()

@@ -107,7 +107,7 @@ export class DirectoryStore implements ObjectStore {
     }
   }
 
-  async remove (key: string, { signal }: StoreOptions = {}): Promise<void> {
+  async remove (key: string, { signal }: StoreOptions = {}): Promise<'deleted'> {
     const path = this.#pathOf(key)
     signal?.throwIfAborted()
     await this.#checked('delete', key, rm(path, { force: true }))
@@ -118,6 +118,12 @@ export class DirectoryStore implements ObjectStore {
     while (folder !== this.location && await rmdir(folder).then(() => true, () => false)) {
       folder = dirname(folder)
     }
+
+    return 'deleted'
+  }
+
+  async lockOf (): Promise<undefined> {
+    return undefined
   }
 
   async harmfulRules (): Promise<string[]> {

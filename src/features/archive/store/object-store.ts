@@ -26,6 +26,17 @@ export interface ByteRange {
   readonly to: number
 }
 
+/** The object lock with which a bucket protects one version of an object from deletion. */
+export interface ObjectLock {
+  /** `GOVERNANCE` or `COMPLIANCE` */
+  readonly mode: string
+  /** when the lock ends or has ended, in milliseconds since 1970 */
+  readonly untilMs: number
+}
+
+/** `retained` means that the object is deleted, but the bucket has refused to delete one of its versions. */
+export type Removal = 'deleted' | 'retained'
+
 export interface StoreOptions {
   readonly signal?: AbortSignal | undefined
 }
@@ -39,6 +50,8 @@ export interface GetOptions extends StoreOptions {
 export interface PutOptions extends StoreOptions {
   /** HTTP headers with which a bucket serves the object, with names in lower case */
   readonly headers?: Readonly<Record<string, string>> | undefined
+  /** replaces the bucket's default lock */
+  readonly lock?: ObjectLock | undefined
 }
 
 export interface ListOptions extends StoreOptions {
@@ -71,8 +84,14 @@ export interface ObjectStore {
    */
   list(prefix: string, options?: ListOptions): AsyncIterable<ListedObject>
 
-  /** Deletes an object, and all its versions where the bucket permits it. A missing object is no error. */
-  remove(key: string, options?: StoreOptions): Promise<void>
+  /**
+   * Deletes an object, and all its versions where the bucket permits it. A missing object is no error, so a repeat
+   * deletes the versions that an earlier call had to leave.
+   */
+  remove(key: string, options?: StoreOptions): Promise<Removal>
+
+  /** Returns the lock of a listed object or version. Returns undefined if it has none, or the bucket doesn't show it. */
+  lockOf(object: Pick<ListedObject, 'key' | 'version'>, options?: StoreOptions): Promise<ObjectLock | undefined>
 
   /**
    * Describes the bucket's enabled lifecycle rules that expire objects of this location, or make them unreadable.

@@ -67,8 +67,12 @@ export class PublicStore implements ObjectStore {
     throw this.#readOnly()
   }
 
-  async remove (): Promise<void> {
+  async remove (): Promise<never> {
     throw this.#readOnly()
+  }
+
+  async lockOf (): Promise<undefined> {
+    return undefined
   }
 
   async harmfulRules (): Promise<undefined> {

@@ -14,14 +14,20 @@ import type {
   ListedObject,
   ListOptions,
   ObjectBody,
+  ObjectLock,
   ObjectStore,
   PutOptions,
+  Removal,
   StoreOptions
 } from './object-store.js'
 import type { Environment } from './signed-sender.js'
 
 /** An upload is sent in pieces of this size, so that it shows progress and doesn't time out on a slow connection. */
 const PIECE_BYTES = 1024 * 1024
+const LOCK_MODE = 'x-amz-object-lock-mode'
+const LOCK_DATE = 'x-amz-object-lock-retain-until-date'
+/** the id of a version that was written while the bucket had no versioning */
+const UNVERSIONED = 'null'
 
 export class S3Store implements ObjectStore {
   readonly location: string
@@ -73,7 +79,8 @@ export class S3Store implements ObjectStore {
         'content-length': String(bytes),
         'content-md5': toBase64(md5),
         'content-type': 'application/octet-stream',
-        ...options.headers
+        ...options.headers,
+        ...lockHeadersOf(options.lock)
       },
       body: pieces(),
       signal: options.signal
@@ -101,36 +108,39 @@ export class S3Store implements ObjectStore {
     }
   }
 
-  async remove (key: string, { signal }: StoreOptions = {}): Promise<void> {
-    const purpose = `delete ${key}`
-    const send = async (query?: Record<string, string>): Promise<BucketAnswer> =>
-      await this.#client.send({ purpose, method: 'DELETE', url: this.#reader.urlOf(key, query), signal })
-    const answer = await send()
-    if (!answer.isOk && answer.code !== 'NoSuchKey') {
-      throw this.#client.refused(purpose, answer)
+  async remove (key: string, { signal }: StoreOptions = {}): Promise<Removal> {
+    // The versions are listed for every key, because MinIO's answer to a deletion doesn't show that versions are left
+    // once the bucket's versioning is suspended.
+    const before = await this.#versionsOf(key, signal)
+    if (before.some(({ isLatest, isMarker }) => isLatest && isMarker)) {
+      return await this.#removeVersions(key, before, signal)
     }
-    if (!answer.isVersioned) {
-      return
+    const answer = await this.#delete(key, {}, signal)
+    if (!answer.isOk && answer.code !== 'NoSuchKey') {
+      throw this.#client.refused(`delete ${key}`, answer)
+    }
+    const hasMarker = answer.header('x-amz-delete-marker') === 'true'
+    if (!hasMarker && before.every(({ version }) => version === UNVERSIONED)) {
+      return 'deleted'
     }
 
-    const versions: ListedVersion[] = []
-    for await (const version of this.#reader.versions(key, { signal })) {
-      versions.push(version)
+    return await this.#removeVersions(key, await this.#versionsOf(key, signal), signal)
+  }
+
+  async lockOf (
+    { key, version }: Pick<ListedObject, 'key' | 'version'>,
+    { signal }: StoreOptions = {}
+  ): Promise<ObjectLock | undefined> {
+    const purpose = `read the lock of ${key}`
+    const url = this.#reader.urlOf(key, version == null ? {} : { versionId: version })
+    const answer = await this.#client.send({ purpose, method: 'GET', url, range: { from: 0, to: 1 }, signal })
+    if (isOutage(answer)) {
+      throw this.#client.refused(purpose, answer)
     }
-    const own = versions.filter(version => version.key === key)
-    // The latest delete marker is deleted last, and only if all versions are gone. Without the marker, a remaining
-    // version would become the current object again.
-    let isAnyKept = false
-    for (const { version, isLatest } of own.sort((a, b) => Number(a.isLatest) - Number(b.isLatest))) {
-      if (isLatest && isAnyKept) {
-        return
-      }
-      const deleted = await send({ versionId: version })
-      if (deleted.status >= 500 || deleted.status === 429) {
-        throw this.#client.refused(purpose, deleted)
-      }
-      isAnyKept ||= !deleted.isOk && deleted.status !== 404
-    }
+    const mode = answer.header(LOCK_MODE)
+    const untilMs = Date.parse(answer.header(LOCK_DATE) ?? '')
+
+    return mode == null || Number.isNaN(untilMs) ? undefined : { mode, untilMs }
   }
 
   async harmfulRules ({ signal }: StoreOptions = {}): Promise<string[] | undefined> {
@@ -140,7 +150,7 @@ export class S3Store implements ObjectStore {
     if (answer.code === 'NoSuchLifecycleConfiguration') {
       return []
     }
-    if (answer.code === 'NoSuchBucket' || answer.status === 429 || (answer.status >= 500 && answer.status !== 501)) {
+    if (answer.code === 'NoSuchBucket' || isOutage(answer)) {
       throw this.#client.refused(purpose, answer)
     }
     const xml = toText(answer.body)
@@ -153,6 +163,64 @@ export class S3Store implements ObjectStore {
   close (): void {
     this.#client.close()
   }
+
+  async #versionsOf (key: string, signal: AbortSignal | undefined): Promise<ListedVersion[]> {
+    const versions: ListedVersion[] = []
+    for await (const version of this.#reader.versions(key, { signal })) {
+      if (version.key === key) {
+        versions.push(version)
+      }
+    }
+
+    return versions
+  }
+
+  /** Deletes the versions of a deleted object. Its markers stay while a version does, which would otherwise return. */
+  async #removeVersions (
+    key: string,
+    versions: readonly ListedVersion[],
+    signal: AbortSignal | undefined
+  ): Promise<Removal> {
+    let removal: Removal = 'deleted'
+    for (const { version } of versions.filter(({ isMarker }) => !isMarker)) {
+      const { isOk, status } = await this.#delete(key, { versionId: version }, signal)
+      if (!isOk && status !== 404) {
+        removal = 'retained'
+      }
+    }
+    if (removal === 'deleted') {
+      for (const { version } of versions.filter(({ isMarker }) => isMarker)) {
+        await this.#delete(key, { versionId: version }, signal)
+      }
+    }
+
+    return removal
+  }
+
+  /** Returns the answer, even if the bucket refuses the deletion. */
+  async #delete (key: string, query: Record<string, string>, signal: AbortSignal | undefined): Promise<BucketAnswer> {
+    const purpose = `delete ${key}`
+    const answer = await this.#client.send({ purpose, method: 'DELETE', url: this.#reader.urlOf(key, query), signal })
+    if (isOutage(answer)) {
+      throw this.#client.refused(purpose, answer)
+    }
+
+    return answer
+  }
+}
+
+/** Returns true for an answer that says nothing about the request, because the server is failing or overloaded. */
+function isOutage ({ status }: BucketAnswer): boolean {
+  return status === 429 || (status >= 500 && status !== 501)
+}
+
+function lockHeadersOf (lock: ObjectLock | undefined): Record<string, string> {
+  if (lock == null) {
+    return {}
+  }
+  const seconds = Math.ceil(lock.untilMs / 1000)
+
+  return { [LOCK_MODE]: lock.mode, [LOCK_DATE]: new Date(seconds * 1000).toISOString().replace('.000', '') }
 }
 
 function bucketUrlOf (bucket: string, region: string, env: Environment): string {

@@ -9,7 +9,7 @@ import type { Clock } from '../../../base/clock.js'
 import type { Certificate, DescribedSegment, HeightRange } from '../../../chain/index.js'
 import type { SegmentStore } from '../../../storage/segment-store.js'
 import type { SegmentObject } from './layout.js'
-import type { ObjectStore, StoreOptions } from './object-store.js'
+import type { ObjectLock, ObjectStore, StoreOptions } from './object-store.js'
 
 /** The data is hashed in pieces of this size, each of which delays other work by at most a millisecond. */
 const PIECE_BYTES = 256 * 1024
@@ -26,6 +26,8 @@ export interface WriteSegmentOptions extends StoreOptions {
   readonly frames: () => AsyncIterable<Uint8Array> | Iterable<Uint8Array>
   /** the stream's blocks whose data is left out, ascending @default none */
   readonly due?: readonly HeightRange[] | undefined
+  /** @default the bucket's default lock, if it has one */
+  readonly lock?: ObjectLock | undefined
   readonly clock: Clock
   /**
    * is called with the size in bytes of each piece that was sent. The next piece is only sent once the promise resolves
@@ -45,7 +47,7 @@ export interface WriteSegmentOptions extends StoreOptions {
  * @throws {ArchiveUnavailableError}
  */
 export async function writeSegmentObject (store: ObjectStore, options: WriteSegmentOptions): Promise<SegmentObject> {
-  const { segment, genesisBytes, certificate, due = [], clock, pace, signal } = options
+  const { segment, genesisBytes, certificate, due = [], lock, clock, pace, signal } = options
   const pieces = async function* (): AsyncGenerator<Uint8Array, void, undefined> {
     for await (const piece of options.frames()) {
       signal?.throwIfAborted()
@@ -95,7 +97,7 @@ export async function writeSegmentObject (store: ObjectStore, options: WriteSegm
     yield* rest
   }
   const key = segmentKeyOf(name)
-  await store.put(key, { bytes, md5: md5.digest(), chunks: chunks() }, { signal })
+  await store.put(key, { bytes, md5: md5.digest(), chunks: chunks() }, { lock, signal })
 
   return { ...name, key, bytes, modifiedMs: Math.floor(clock.nowMicros() / 1000) }
 }

@@ -26,7 +26,7 @@ export interface SegmentWriterOptions {
   /** the codec of the frames in the segment's existing parts, which don't record it @default unknown */
   readonly earlierCodec?: Codec | undefined
   /**
-   * the heights whose data is left out of the new frames. For a companion, which has the survivors of another stream's
+   * the heights whose data is left out of all new files. For a companion, which has the survivors of another stream's
    * compaction, they are heights in that compacted stream @default none
    */
   readonly erased?: { readonly heights: readonly HeightRange[], readonly isCompanion: boolean }
@@ -82,7 +82,6 @@ export class SegmentWriter {
   }
 
   async write (frames: readonly Frame[]): Promise<void> {
-    const { heights = [], isCompanion } = this.#options.erased ?? {}
     for (const { bytes, end, kind, codec } of frames) {
       if (kind === BlockKind.data) {
         this.#codecs.add(codec)
@@ -92,7 +91,7 @@ export class SegmentWriter {
         this.#pieces = []
         this.#bufferedBytes = 0
       }
-      this.#frames.push(new Uint8Array(heights.length === 0 ? bytes : withoutData(bytes, heights, isCompanion)))
+      this.#frames.push(new Uint8Array(this.#withoutErased(bytes)))
       this.#bufferedBytes += bytes.length
       this.#framesBytes += bytes.length
       this.#isSealed = kind === BlockKind.seal
@@ -147,10 +146,17 @@ export class SegmentWriter {
   async *#piecesAfter (parts: readonly OpenPart[]): AsyncGenerator<Uint8Array, void, undefined> {
     for await (const { bytes } of readParts(this.#folder, parts)) {
       this.#options.signal.throwIfAborted()
-      yield bytes
+      // In a bucket with locks, a file that was written with erased data couldn't be deleted afterwards.
+      yield this.#withoutErased(bytes)
     }
     this.#endPiece()
     yield* this.#pieces
+  }
+
+  #withoutErased (frames: Uint8Array): Uint8Array {
+    const { heights = [], isCompanion } = this.#options.erased ?? {}
+
+    return heights.length === 0 ? frames : withoutData(frames, heights, isCompanion)
   }
 
   /** Packs (compresses) the frames of a segment again if they were packed on the nodes. */

@@ -7,8 +7,10 @@ import type {
   ListedObject,
   ListOptions,
   ObjectBody,
+  ObjectLock,
   ObjectStore,
   PutOptions,
+  Removal,
   StoreOptions
 } from '../../archive/store/object-store.js'
 
@@ -92,12 +94,22 @@ export class CachingStore implements ObjectStore {
     yield* [...listing.values()].filter(({ key }) => key.startsWith(prefix))
   }
 
-  async remove (key: string, options?: StoreOptions): Promise<void> {
-    const listing = await this.#listingAfter(key, this.#store.remove(key, options))
+  async remove (key: string, options?: StoreOptions): Promise<Removal> {
+    const removal = this.#store.remove(key, options)
+    const listing = await this.#listingAfter(key, removal)
     listing?.delete(key)
     if (listing?.size === 0) {
       this.#listings.delete(prefixOf(key))
     }
+
+    return await removal
+  }
+
+  async lockOf (
+    object: Pick<ListedObject, 'key' | 'version'>,
+    options?: StoreOptions
+  ): Promise<ObjectLock | undefined> {
+    return await this.#store.lockOf(object, options)
   }
 
   async harmfulRules (options?: StoreOptions): Promise<string[] | undefined> {
@@ -109,7 +121,7 @@ export class CachingStore implements ObjectStore {
   }
 
   /** Waits for a change of a file, and returns the listing that has to show this change. */
-  async #listingAfter (key: string, change: Promise<void>): Promise<Map<string, ListedObject> | undefined> {
+  async #listingAfter (key: string, change: Promise<unknown>): Promise<Map<string, ListedObject> | undefined> {
     try {
       await change
     } catch (err) {

@@ -620,29 +620,33 @@ describe('reads over HTTP', () => {
       expect((await http.get(`${path}?offset=${id}`)).status).to.equal(200)
     })
 
-    it('send no record of an erased key that a compaction has removed while their node was paused', async () => {
-      const [stream, path] = await create({ compact: true })
-      for (let count = 0; count < 24; count++) {
-        await stream.append({ key: 'ada', value: `${count}`.padEnd(100_000) })
-      }
+    it('deliver all other records during a steady flow of erasures', async () => {
+      const [stream, path] = await create()
+      await appendLarge(stream, 40)
       const [user] = await userWith({ rights: ['read'], streams: stream.name, quota: { bytesPerSecond: 200_000 } })
+      const loading = user.get(path)
+      for (let height = 0; height < 10; height++) {
+        await cluster.sleep(2_000)
+        await stream.erase([height], { delayMs: 0 })
+      }
+
+      expect(JSON.parse((await loading).text)).to.deep.equal(Array.from({ length: 40 }, (_, at) => at))
+    })
+
+    it('keep an erasure from being done while they hold its records, for at most ten seconds', async () => {
+      const [stream, path] = await create()
+      await appendLarge(stream, 24)
+      const [user] = await userWith({ rights: ['read'], streams: stream.name, quota: { bytesPerSecond: 10_000 } })
       const events = await user.events(`${path}?offset=-1&live=sse`)
       await nextData(events)
-      await cluster.sleep(500)
-      const { process } = cluster.cellsOf(1)[0]!.life!
-      process.stop()
-      try {
-        await cluster.sleep(20_000)
-        await stream.compact()
-        await stream.eraseKey('ada', { delayMs: 0 })
-      } finally {
-        process.goOn()
-      }
-      const next = await nextData(events)
-      await events.return()
-      await cluster.untilConnected()
+      await stream.erase([0], { delayMs: 0 })
+      const isListed = async (): Promise<boolean> =>
+        JSON.stringify(await stream.erasures.report()).includes('a response over HTTP')
+      await cluster.sleep(8_000)
+      expect(await isListed()).to.equal(true)
+      await cluster.sleep(3_000)
 
-      expect(next?.id).to.equal(undefined)
+      expect([await isListed(), await nextData(events)]).to.deep.equal([false, undefined])
     })
 
     it('count a rate for everyone once, whether or not their node is the master', async () => {

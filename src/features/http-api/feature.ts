@@ -14,12 +14,12 @@ export function httpApi (options: HttpOptions, logins: Feature<LoginsFeature>): 
       const client = clientOf(CoreClient, core, false, WAIT_MS)
       core.events.on('stream:purged', stream => client.forget(stream))
       const { authenticator } = use(logins)
+      const gateway = new HttpGateway({ ...core, authenticator, client, log: core.logger('http') }, options)
 
       return {
-        services: [new HttpGateway({ ...core, authenticator, client, log: core.logger('http') }, options)],
+        services: [gateway],
         protocols: [],
-        // When an erasure becomes due, the gateway drops its recent pages, and cuts off responses with unsent bytes.
-        copies: 'none',
+        copies: { left: async () => [...gateway.withErased].map(stream => `${stream}/a response over HTTP`) },
         // The state of producers is in each stream's own table of producers, which outlives its records.
         losses: { records: 'unaffected', durability: 'unaffected', stream: 'unaffected' }
       }

@@ -25,6 +25,7 @@ import { discardBody } from './server/request-body.js'
 import { Streams } from './streams.js'
 import { HttpWrites } from './write/stream-writes.js'
 import type { IncomingMessage, ServerResponse } from 'node:http'
+import type { StreamId } from '../../chain/index.js'
 import type { Socket } from 'node:net'
 import type { NodeOptions } from '../../node/start/options.js'
 import type { Accepting, AcceptorOptions } from '../logins/server/acceptor.js'
@@ -105,6 +106,11 @@ export class HttpGateway {
       })
     }
     this.#registerMetrics(writes)
+  }
+
+  /** the partitions of which a response may still hold erased records */
+  get withErased (): Set<StreamId> {
+    return this.#openReads.withErased
   }
 
   /** @throws {InvalidArgumentError} if the gateway can't listen on its address, or can't use the certificate */

@@ -6,6 +6,7 @@ import type { Events } from '../../base/events.js'
 import type { ClusterLevel } from '../../base/level.js'
 import type { Logger } from '../../base/log.js'
 import type { Meter } from '../../base/meter.js'
+import type { Height } from '../../chain/index.js'
 import type { CoreClient } from '../../client/core-client.js'
 import type { CatalogActor } from '../../cluster/catalog.js'
 import type { CatalogStream } from '../../node/components/catalog-stream.js'
@@ -28,7 +29,7 @@ export interface HttpRuntime {
   readonly authenticator: Authenticator
   readonly catalog: Pick<
     CatalogActor,
-    'byNameOrAlias' | 'byStream' | 'dueErasures' | 'lastDue' | 'partitionCount' | 'rules'
+    'byNameOrAlias' | 'byStream' | 'dueErasures' | 'end' | 'lastDue' | 'partitionCount' | 'rules'
   >
   readonly clusterLevel: ClusterLevel
   readonly catalogStream: Pick<CatalogStream, 'catchUp' | 'recheck' | 'submit'>
@@ -37,7 +38,7 @@ export interface HttpRuntime {
   /** a client with the node's key, which may read everything. So each route has to check its caller's permission */
   readonly client: CoreClient
   readonly creator: Pick<StreamCreator, 'create'>
-  readonly events: Pick<Events<{ 'caches:drop': unknown }>, 'on'>
+  readonly events: Pick<Events<{ 'erasure:due': Height, 'caches:drop': unknown }>, 'on'>
   readonly clock: Clock
   readonly meter: Meter
   readonly log: Logger

@@ -6,9 +6,14 @@ import { ManualClock } from '../../manual-clock.js'
 import type { PageReaderOptions } from '../../../src/features/http-api/read/page-reader.js'
 
 describe('the reader of an HTTP response', () => {
-  it('reads again what it has read ahead when an erasure becomes due', async () => {
+  it('finishes its page when an erasure becomes due, and reads again what it has read ahead', async () => {
     const data = new Uint8Array(PAGE_BYTES / 2)
-    const lastDue = new Map<string, number>()
+    const read = {
+      holdsErased: false,
+      hold () {
+        this.holdsErased = false
+      }
+    }
     let stored = [0, 1, 2, 3, 4, 5]
     async function* batches ({ from }: { readonly from: number }): AsyncGenerator<object> {
       const blocks = stored.filter(height => height >= from).map(height => ({ height, data }))
@@ -19,7 +24,7 @@ describe('the reader of an HTTP response', () => {
       horizon: 0,
       client: 'ada',
       memory: new RequestMemory(64 * PAGE_BYTES),
-      catalog: { lastDue },
+      read,
       clock: new ManualClock(),
       signal: new AbortController().signal
     } as unknown as PageReaderOptions)
@@ -28,7 +33,7 @@ describe('the reader of an HTTP response', () => {
     for await (const { pages } of reader.upTo(0, { height: 6, isClosed: false })) {
       heights.push(...pages.flatMap(({ blocks }) => blocks.map(({ height }) => height)))
       stored = [0, 3, 5]
-      lastDue.set('orders', 7)
+      read.holdsErased = true
     }
 
     expect(heights).to.deep.equal([0, 1, 3, 5])

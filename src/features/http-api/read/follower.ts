@@ -162,11 +162,14 @@ export class PartitionFollowers {
 
   constructor (runtime: Runtime) {
     this.#runtime = runtime
-    runtime.events.on('caches:drop', () => {
-      for (const follower of this.#followers.values()) {
-        follower.dropPages()
-      }
-    })
+    // The second event drops a page that was on its way during the first one.
+    for (const event of ['erasure:due', 'caches:drop'] as const) {
+      runtime.events.on(event, () => {
+        for (const follower of this.#followers.values()) {
+          follower.dropPages()
+        }
+      })
+    }
   }
 
   /** Returns a partition's follower, if it has one that works. */

@@ -77,13 +77,17 @@ export interface ShardCatalog {
   /** the height after the last block of the catalog that this node has applied */
   readonly end: Height
   /**
-   * Returns the heights of a stream whose data must be destroyed, ascending, as of `end`: nothing else may be.
-   * Undefined if there are none. For a companion, they are those of its stream.
+   * Returns the heights within a range whose data must be destroyed, ascending, as of `end`: nothing else may be. For a
+   * companion, the range and the result are heights of its stream. It may read from the disk, so keep the range small.
    *
    * @param since - only those that became due at this height in the catalog or later @default 0
-   * @param within - only the ranges that have some of these heights @default all
+   * @throws {BusyError} while a new node is still reading the stream's earlier erasures
    */
-  dueErasures(stream: StreamId, since?: Height, within?: HeightRange): readonly HeightRange[] | undefined
+  erasedIn(stream: StreamId, within: HeightRange, since?: Height): readonly HeightRange[]
+  /** Returns the first height of what `erasedIn` returns, without reading the others. */
+  firstErasedIn(stream: StreamId, within: HeightRange, since?: Height): Height | undefined
+  /** Returns the stream's entry in `lastDue`. For a companion, it is that of its stream. */
+  lastDueOf(stream: StreamId): Height | undefined
   /** for each stream with erased data: the catalog's height at which its latest erasure became due */
   readonly lastDue: ReadonlyMap<StreamId, Height>
   /** Returns the number of the stream's first segment that isn't archived. No node has to hold earlier ones. */

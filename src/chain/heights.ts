@@ -7,6 +7,8 @@ export interface Run {
   readonly to: Height
 }
 
+export const ALL_HEIGHTS: Run = { from: 0, to: Infinity }
+
 /** Returns ascending heights as the fewest runs. */
 export function runsOf (heights: Iterable<Height>): Run[] {
   const runs: Array<{ from: Height, to: Height }> = []

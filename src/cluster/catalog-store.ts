@@ -2,12 +2,14 @@
  * The part of the catalog that a node has read, on its disk: a snapshot of the state and the blocks after it. So a
  * restarted node has at least the state that it acted on before, even while the catalog can't be read.
  */
-import { bytesEqual, readCommand } from '../chain/index.js'
+import { BlockKind, bytesEqual, readCommand } from '../chain/index.js'
 import { FollowedBlocks } from '../chain/pb/catalog.pb.js'
 import { InvalidDescriptorError, StorageError } from '../base/errors.js'
-import { applyBlock, decodeState, encodeState, foundCatalog } from './state/catalog-state.js'
-import type { CatalogCommand, Height, StreamId, Timestamp, VerifySignature } from '../chain/index.js'
+import { applyBlock, applySeal, decodeState, encodeState, foundCatalog, partOf } from './state/catalog-state.js'
+import { erasures } from './state/erasures.js'
+import type { CatalogCommand, Frame, Height, StreamId, Timestamp, VerifySignature } from '../chain/index.js'
 import type { Storage } from '../storage/segment-store.js'
+import type { ErasedHeights } from './state/erased-heights.js'
 import type { CatalogState } from './state/catalog-state.js'
 
 const STATE = 'catalog/state'
@@ -29,27 +31,29 @@ export interface FollowedBlock {
   readonly data: Uint8Array
 }
 
+export type CatalogStorage = Pick<Storage, 'erasedPages' | 'getValue' | 'putValue'>
+
 export class CatalogStore {
   readonly state: CatalogState
-  readonly #storage: Pick<Storage, 'getValue' | 'putValue'>
+  readonly #storage: CatalogStorage
   #writes = 0
   #bytes = 0
   #snapshotBytes: number
 
-  private constructor (storage: Pick<Storage, 'getValue' | 'putValue'>, state: CatalogState, snapshotBytes: number) {
+  private constructor (storage: CatalogStorage, state: CatalogState, snapshotBytes: number) {
     this.#storage = storage
     this.state = state
     this.#snapshotBytes = snapshotBytes
   }
 
   /** Returns the state before the first block. */
-  static found (storage: Pick<Storage, 'getValue' | 'putValue'>, genesisBytes: Uint8Array): CatalogStore {
+  static found (storage: CatalogStorage, genesisBytes: Uint8Array): CatalogStore {
     return new CatalogStore(storage, foundCatalog(genesisBytes), 0)
   }
 
   /** Restores the state from disk. @throws {StorageError} if it can't be read */
   static async load (
-    storage: Pick<Storage, 'getValue' | 'putValue'>,
+    storage: CatalogStorage,
     genesisBytes: Uint8Array,
     verify: VerifySignature
   ): Promise<CatalogStore> {
@@ -60,6 +64,7 @@ export class CatalogStore {
         snapshot == null ? foundCatalog(genesisBytes) : decodeState(snapshot),
         snapshot?.length ?? 0
       )
+      await followed.#erasedHeights.load(storage.erasedPages)
       await followed.#replay(verify)
 
       return followed
@@ -72,7 +77,7 @@ export class CatalogStore {
 
   /** Installs other nodes' snapshot. @throws {InvalidDescriptorError} if it isn't a valid state of this catalog */
   static async inherit (
-    storage: Pick<Storage, 'getValue' | 'putValue'>,
+    storage: CatalogStorage,
     bytes: Uint8Array,
     cluster: StreamId
   ): Promise<CatalogStore> {
@@ -82,8 +87,23 @@ export class CatalogStore {
     }
     await storage.putValue(SNAPSHOT, bytes)
     await storage.putValue(STATE, bytes)
+    const followed = new CatalogStore(storage, state, bytes.length)
+    await followed.#erasedHeights.load(storage.erasedPages)
 
-    return new CatalogStore(storage, state, bytes.length)
+    return followed
+  }
+
+  /** Writes a state into a new data directory. It must come from a replay that began at the catalog's genesis. */
+  static async install (storage: CatalogStorage, replayed: CatalogState): Promise<void> {
+    const heights = (await CatalogStore.inherit(storage, encodeState(replayed), replayed.cluster)).#erasedHeights
+    for (const stream of heights.lacking) {
+      heights.refill(stream, partOf(replayed, erasures).heights, replayed.end)
+    }
+    await heights.save()
+  }
+
+  get #erasedHeights (): ErasedHeights {
+    return partOf(this.state, erasures).heights
   }
 
   /** Returns the encoded state at the start of the catalog's newest segment; undefined in the first one. */
@@ -108,6 +128,8 @@ export class CatalogStore {
     const writesMax = Math.min(WRITES.max, Math.max(WRITES.min, this.#snapshotBytes / WRITES.snapshotBytesForEach))
     if (this.#writes >= writesMax || this.#bytes > Math.max(BYTES_MIN, this.#snapshotBytes)) {
       const snapshot = encodeState(this.state)
+      // The blocks before the snapshot are no longer replayed, so their erased heights have to be on the disk first.
+      await this.#erasedHeights.save()
       await this.#storage.putValue(STATE, snapshot)
       this.#snapshotBytes = snapshot.length
       this.#writes = 0
@@ -146,6 +168,39 @@ export class CatalogStore {
       }
       this.#writes++
       this.#bytes += value!.length
+    }
+  }
+}
+
+/** Watches a replay of the catalog. */
+export interface ReplayObserver {
+  /** the height at which the replay ends, even within a frame @default the end of the catalog */
+  readonly until?: Height
+  /** is called with each command before the command is checked */
+  before?(command: CatalogCommand): void
+  /** is called with each valid command after the command was applied */
+  applied?(command: CatalogCommand): void
+}
+
+/** Applies the blocks of a verified frame of the catalog that the state doesn't include yet. */
+export async function applyFrame (
+  state: CatalogState,
+  frame: Frame,
+  verify: VerifySignature,
+  observer?: ReplayObserver
+): Promise<void> {
+  applySeal(state, frame)
+  for (const cursor = frame.cursor(); frame.kind === BlockKind.data && cursor.next();) {
+    const { height, data } = cursor
+    if (height >= state.end && height < (observer?.until ?? Infinity)) {
+      const read = await commandOf(Uint8Array.from(data), state, verify)
+      const command = read instanceof InvalidDescriptorError ? undefined : read
+      if (command != null) {
+        observer?.before?.(command)
+      }
+      if (applyBlock(state, { height, timestamp: frame.timestamp, command }) == null && command != null) {
+        observer?.applied?.(command)
+      }
     }
   }
 }

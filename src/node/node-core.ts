@@ -1,6 +1,7 @@
 /**
  * A node assembled from ports: its runtime and the services that run on it. The caller provides storage and network.
  */
+import { ErasedHeightsFiller } from '../cluster/erased-heights-filler.js'
 import { LostWatch } from '../cluster/lost-watch.js'
 import { OutageLog } from '../actors/maintenance/outage-log.js'
 import { unlessAborted } from '../base/abort.js'
@@ -137,6 +138,7 @@ const SERVICES: ReadonlyArray<(runtime: NodeRuntime) => Service> = [
     }
   }),
   runtime => new LostWatch(runtime),
+  runtime => new ErasedHeightsFiller(runtime),
   runtime => new OutageLog(runtime),
   runtime => new LockCompleter(runtime),
   ({ removal }) => removal

@@ -13,6 +13,7 @@ const LOOK_MS = 10_000
 const DUE = 7
 
 describe('a node with data that must be destroyed', () => {
+  let calls = 0
   let clock: ManualClock
   let isClockGood: boolean
   let isJournalWiped: boolean
@@ -107,7 +108,10 @@ describe('a node with data that must be destroyed', () => {
         end: DUE + 1,
         lastDue,
         companionOf: () => undefined,
-        dueErasures: (_: string, since = 0) => since > DUE ? undefined : [{ from: 2, to: 3 }]
+        // A new value lets the eraser test all segments again, so the tests needn't announce their changes.
+        lastDueOf: () => DUE + calls++,
+        erasedIn: () => [{ from: 2, to: 3 }],
+        firstErasedIn: (_: string, _range: unknown, since = 0) => since > DUE ? undefined : 2
       },
       clockCheck: { confirm: async () => isClockGood },
       clock,

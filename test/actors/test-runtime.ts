@@ -48,7 +48,9 @@ export class TestRuntime extends ShardRuntime {
       level: 1,
       lastDue: new Map(),
       companionOf: () => undefined,
-      dueErasures: () => undefined,
+      erasedIn: () => [],
+      firstErasedIn: () => undefined,
+      lastDueOf: () => undefined,
       archivedBelow: () => 0,
       ...options.catalog
     }

@@ -15,6 +15,7 @@ import { verifySignature } from '../chain/examples.js'
 import { catalogGenesis, START, STRANGER, streamGenesis } from './commands.js'
 import { ManualClock } from '../manual-clock.js'
 import { idleCatalog } from './idle-catalog.js'
+import { MapValues } from '../fuzz/map-values.js'
 import type { FollowedBlock } from '../../src/cluster/catalog-store.js'
 import type { CatalogSnapshotPart } from '../../src/protocols/admin/service.js'
 
@@ -25,6 +26,7 @@ describe("a node's stored catalog state", () => {
     const values = new Map<string, Uint8Array>()
     let writes = 0
     const storage = {
+      erasedPages: new MapValues(),
       getValue: async (name: string) => values.get(name),
       putValue: async (name: string, value: Uint8Array) => {
         writes += name === 'catalog/snapshot' ? 0 : 1 // here each block begins a segment
@@ -67,7 +69,11 @@ describe("a node's stored catalog state", () => {
   })
 
   it('causes a disk error if it can not be read', async () => {
-    const storage = { getValue: async () => Buffer.from('no state'), putValue: async () => {} }
+    const storage = {
+      erasedPages: new MapValues(),
+      getValue: async () => Buffer.from('no state'),
+      putValue: async () => {}
+    }
 
     expect(await CatalogStore.load(storage, genesis, verifySignature).catch((err: unknown) => err)).to.be.instanceOf(
       StorageError
@@ -125,6 +131,7 @@ describe('the catalog state that a joining node takes over', () => {
   it('is the state at the end of a segment, wherever it is resumed', async () => {
     const values = new Map<string, Uint8Array>()
     const storage = {
+      erasedPages: new MapValues(),
       getValue: async (name: string) => values.get(name),
       putValue: async (name: string, value: Uint8Array) => {
         values.set(name, value)
@@ -159,6 +166,7 @@ describe('a node that stops just when the catalog has rolled to another segment'
   it('still knows the state with which that segment began', async () => {
     const values = new Map<string, Uint8Array>()
     const storage = {
+      erasedPages: new MapValues(),
       getValue: async (name: string) => values.get(name),
       putValue: async (name: string, value: Uint8Array) => {
         values.set(name, value)
@@ -230,6 +238,7 @@ describe('a node that follows the catalog on a disk that is full for a while', (
       },
       events: new Events(),
       storage: {
+        erasedPages: new MapValues(),
         getValue: async name => values.get(name),
         putValue: async (name, value) => {
           if (!refused.has(name)) {

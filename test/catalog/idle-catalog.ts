@@ -1,5 +1,6 @@
 import { Events } from '../../src/base/events.js'
 import { CatalogActor } from '../../src/cluster/catalog.js'
+import { MapValues } from '../fuzz/map-values.js'
 import { memoryLog } from '../actors/fixtures.js'
 import { verifySignature } from '../chain/examples.js'
 import { catalogGenesis } from './commands.js'
@@ -12,7 +13,7 @@ export async function idleCatalog (clock: Clock, events = new Events<CatalogEven
     clusterFile: { genesisBytes: catalogGenesis() },
     catalogStream: { async *follow () {}, snapshot: async () => undefined },
     events,
-    storage: { getValue: async () => undefined, putValue: async () => {} },
+    storage: { erasedPages: new MapValues(), getValue: async () => undefined, putValue: async () => {} },
     verify: verifySignature,
     clock,
     logger: memoryLog

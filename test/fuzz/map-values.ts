@@ -13,6 +13,10 @@ export class MapValues implements KeyValues {
   }
 
   async get (key: string): Promise<Uint8Array | undefined> {
+    return this.getSync(key)
+  }
+
+  getSync (key: string): Uint8Array | undefined {
     return this.#values.get(key)
   }
 

@@ -317,7 +317,7 @@ describe('the group service', () => {
       allStreams: { byId: new Map(), byName: new Map(), purged: new Set(), laterPartitions: new Map() },
       kafkaGroupConfigs: new Map(),
       whyGone: () => undefined,
-      dueErasures: () => undefined,
+      firstErasedIn: () => undefined,
       isPurged: () => false,
       byName: () => ({ stream }) as NamedStream,
       byStream: () => undefined,

@@ -101,6 +101,10 @@ class MemoryKeyValues implements KeyValues {
   }
 
   async get (key: string): Promise<Uint8Array | undefined> {
+    return this.getSync(key)
+  }
+
+  getSync (key: string): Uint8Array | undefined {
     return this.#values.get(key)
   }
 

@@ -2,6 +2,7 @@ import { retry } from '../../base/retry.js'
 import {
   BlockKind,
   bytesEqual,
+  erasableRangeOf,
   follows,
   FRAME_BYTES_MAX,
   isErasedIn,
@@ -42,7 +43,7 @@ export interface ShardCatchUpOptions {
   readonly verify: VerifySignature
   readonly peers: Pick<ShardPeers, 'cells'>
   readonly offers: Pick<SegmentOffers, 'namesOf' | 'copy'>
-  readonly catalog: Pick<ShardCatalog, 'dueErasures' | 'lastRecoveryOf'>
+  readonly catalog: Pick<ShardCatalog, 'erasedIn' | 'lastRecoveryOf'>
   readonly clock: Clock
   readonly log: Logger
 }
@@ -56,7 +57,7 @@ interface CatchUpOptions {
   /** returns the nodes to copy from, which are tried in this order repeatedly */
   readonly from: () => readonly string[]
   readonly peers: Pick<ShardPeers, 'copy'>
-  readonly catalog: Pick<ShardCatalog, 'dueErasures'>
+  readonly catalog: Pick<ShardCatalog, 'erasedIn'>
   readonly clock: Clock
   readonly log: Logger
   readonly signal: AbortSignal
@@ -257,7 +258,7 @@ export async function copyFrames ({ store, certificate, peer, catalog, events }:
   readonly certificate: Certificate,
   /** named in errors */
   readonly peer: string,
-  readonly catalog: Pick<ShardCatalog, 'dueErasures'>,
+  readonly catalog: Pick<ShardCatalog, 'erasedIn'>,
   readonly events: AsyncIterable<CopyEvent> | Iterable<CopyEvent>
 }): Promise<void> {
   const { stream, segment, descriptor: { settings } } = store.header
@@ -271,8 +272,8 @@ export async function copyFrames ({ store, certificate, peer, catalog, events }:
       continue
     }
 
-    const due = isErasable ? catalog.dueErasures(stream) ?? [] : []
     for (const sent of receivedFrames(event.bytes, FRAME_BYTES_MAX)) {
+      const due = isErasable ? catalog.erasedIn(stream, erasableRangeOf(sent.bytes, isCompanion)) : []
       const bytes = withoutData(sent.bytes, due, isCompanion)
       const frame = bytes === sent.bytes ? sent : parseFrame(bytes)
       // The pack isn't taken over, because it may have the data that was left out.

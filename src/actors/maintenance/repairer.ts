@@ -79,7 +79,7 @@ export interface RepairerOptions {
   readonly peers: ShardPeers
   readonly offers: Pick<SegmentOffers, 'of' | 'namesOf' | 'copy'>
   readonly certificateVerifier: CertificateVerifier
-  readonly catalog: Pick<ShardCatalog, 'dueErasures'>
+  readonly catalog: Pick<ShardCatalog, 'erasedIn'>
   readonly clock: Clock
   readonly log: Logger
   readonly shards: Pick<ShardManager, 'isOpen'>

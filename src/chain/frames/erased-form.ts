@@ -80,6 +80,20 @@ export function withoutData (frames: Uint8Array, ranges: readonly HeightRange[],
   return copy
 }
 
+/** Returns the range that has the heights by which erasures name the blocks of consecutive frames. */
+export function erasableRangeOf (frames: Uint8Array, isCompanion = false): HeightRange {
+  let from = Infinity
+  let to = 0
+  for (const frame of headersOf(frames)) {
+    if (frame.kind === BlockKind.data) {
+      from = Math.min(from, isCompanion ? frame.sequence - 1 : frame.height)
+      to = Math.max(to, isCompanion ? frame.lastSequence : frame.end)
+    }
+  }
+
+  return { from: Math.min(from, to), to }
+}
+
 /** Returns true if the frame still has data at one of these heights, ascending. */
 export function hasDataIn (frame: Frame, ranges: readonly HeightRange[], isCompanion = false): boolean {
   const cursor = firstRange(frame, ranges, isCompanion) === -1 ? undefined : new BlockCursor(frame)

@@ -13,7 +13,7 @@ import { cellsOf } from '../../base/members.js'
 import { fromBase64, toText } from '../../chain/index.js'
 import { CatalogStore } from '../../cluster/catalog-store.js'
 import { access } from '../../cluster/state/access.js'
-import { foundCatalog, partOf } from '../../cluster/state/catalog-state.js'
+import { partOf } from '../../cluster/state/catalog-state.js'
 import { members } from '../../cluster/state/members.js'
 import { decodeOpenProof } from '../../protocols/open/codec.js'
 import { cellFolder, cellsIn } from '../../storage/cell-folders.js'
@@ -23,7 +23,7 @@ import { segmentsOf, verifySegment } from './sources/backed-up-frames.js'
 import { BackupFolder } from './folder/backup-folder.js'
 import { archivedBelowIn, hasCoordinators, streamsToBackUp } from './sources/catalog-replay.js'
 import { dataSource } from './sources/data-source.js'
-import { dueErasures, eraseDue } from './folder/due-erasures.js'
+import { backedUpState, eraseDue, firstState } from './folder/due-erasures.js'
 import { lockFolder } from './folder/folder-lock.js'
 import { BACKUP_VERSION, countsOf, holesOf } from './folder/manifest.js'
 import { newestStreams } from './folder/newest-streams.js'
@@ -34,7 +34,7 @@ import type { CopiedStream } from './copy/copy-stream.js'
 import type { DataDirectory, DataSource } from './sources/data-source.js'
 import type { BackedUpStream, BackupHole, Manifest } from './folder/manifest.js'
 import type { SalvageContext } from './copy/salvage-stream.js'
-import type { DueErasures } from './folder/due-erasures.js'
+import type { CatalogState } from '../../cluster/state/catalog-state.js'
 
 export interface FromDataOptions {
   /**
@@ -167,7 +167,7 @@ async function addRun (
     await salvageFrom(nodes, id, genesisBytes, known.get(id), context)
 
   const genesisBytes = genesisOfCatalog(cluster, known.get(cluster), nodes)
-  const first = foundCatalog(genesisBytes)
+  const first = await firstState(folder, genesisBytes)
   const salvaged = await salvage(cluster, genesisBytes)
   if (salvaged.holes != null) {
     throw noCatalog(`its block at height ${salvaged.holes[0]![0]}`)
@@ -176,9 +176,9 @@ async function addRun (
   const catalog = { name, ...salvaged, settings: { ...lists, ...salvaged.settings }, erased: [] }
   // All erasures are applied, from the beginning of the catalog on, because a stopped node may still have data whose
   // erasure was already due at an earlier run.
-  const erasures = await dueErasures(folder, catalog, first, signal)
+  const state = await backedUpState(folder, catalog, first, signal)
 
-  const { streams, missing } = await salvageAll(nodes, erasures, salvage, context)
+  const { streams, missing } = await salvageAll(nodes, state, salvage, context)
 
   const manifest: Manifest = {
     version: BACKUP_VERSION,
@@ -190,11 +190,11 @@ async function addRun (
     catalog,
     isFromData: true,
     ...missing.length === 0 ? {} : { missing: missing.map(({ name }) => name).sort() },
-    ...hasCoordinators(erasures.state) ? { torn: 'it is from the files of stopped nodes' } : {}
+    ...hasCoordinators(state) ? { torn: 'it is from the files of stopped nodes' } : {}
   }
   await renewLock()
   await folder.writeManifest(manifest)
-  await eraseDue(folder, erasures, first)
+  await eraseDue(folder, state, first)
   const followed = await Promise.all(
     nodes.map(async ({ storage }) => (await CatalogStore.load(storage, genesisBytes, verifySignature)).state.end)
   )
@@ -205,18 +205,18 @@ async function addRun (
     ...countsOf(manifest),
     bytes,
     missing,
-    missingCells: missingCellsOf(nodes, erasures),
+    missingCells: missingCellsOf(nodes, state),
     holes: holesOf(streams),
-    archived: streams.filter(({ id, holes }) => holes != null && archivedBelowIn(erasures.state, id) > 0).map((
+    archived: streams.filter(({ id, holes }) => holes != null && archivedBelowIn(state, id) > 0).map((
       { name }
     ) => name),
-    isCatalogBehind: Math.max(...followed) > erasures.state.end,
+    isCatalogBehind: Math.max(...followed) > state.end,
     isTorn: manifest.torn != null
   }
 }
 
 /** Returns the directories of the cells that the catalog lists for these nodes, and that weren't read. */
-function missingCellsOf (nodes: readonly DataDirectory[], { state }: DueErasures): string[] {
+function missingCellsOf (nodes: readonly DataDirectory[], state: CatalogState): string[] {
   const paths = new Map(nodes.map(({ path, storage }) => [storage.incarnation, path]))
   const all = [...partOf(state, members).members.values()]
 
@@ -253,22 +253,21 @@ async function salvageFrom (
  */
 async function salvageAll (
   nodes: readonly DataDirectory[],
-  erasures: DueErasures,
+  state: CatalogState,
   salvage: Salvage,
   { folder, signal }: SalvageContext
 ): Promise<{ readonly streams: BackedUpStream[], readonly missing: FromDataReport['missing'] }> {
   const streams: BackedUpStream[] = []
   const missing: Array<FromDataReport['missing'][number]> = []
-  for (const { stream: id, name, genesisBytes } of streamsToBackUp(erasures.state)) {
+  for (const { stream: id, name, genesisBytes } of streamsToBackUp(state)) {
     if (!nodes.some(({ shards }) => shards.has(id))) {
       missing.push({ name, reason: 'these nodes have nothing of it' })
       continue
     }
     try {
       const stream = await salvage(id, genesisBytes)
-      const { writers, readers, admins } = partOf(erasures.state, access).lists.get(id)!
-      const erased = (erasures.due.get(id) ?? []).map(({ from, to }) => [from, to] as const)
-      const backedUp = { name, ...stream, settings: { ...stream.settings, writers, readers, admins }, erased }
+      const { writers, readers, admins } = partOf(state, access).lists.get(id)!
+      const backedUp = { name, ...stream, settings: { ...stream.settings, writers, readers, admins }, erased: [] }
       await verifyEnd(folder, backedUp)
       streams.push(backedUp)
     } catch (err) {

@@ -29,7 +29,7 @@ export interface HttpRuntime {
   readonly authenticator: Authenticator
   readonly catalog: Pick<
     CatalogActor,
-    'byNameOrAlias' | 'byStream' | 'dueErasures' | 'end' | 'lastDue' | 'partitionCount' | 'rules'
+    'byNameOrAlias' | 'byStream' | 'end' | 'firstErasedIn' | 'lastDue' | 'partitionCount' | 'rules'
   >
   readonly clusterLevel: ClusterLevel
   readonly catalogStream: Pick<CatalogStream, 'catchUp' | 'recheck' | 'submit'>

@@ -4,6 +4,8 @@ export type Change = readonly [key: string, value: Uint8Array | undefined]
 
 export interface KeyValues {
   get(key: string): Promise<Uint8Array | undefined>
+  /** Like `get`, but blocks the thread. @throws {StorageError} unless another call has opened the database */
+  getSync(key: string): Uint8Array | undefined
   /**
    * Applies all of `changes` or none. Calls take effect in order. If `durable`, the changes are on disk when it
    * resolves. @throws {StorageError} if the disk fails

@@ -1,9 +1,11 @@
+import { StorageError } from '../../base/errors.js'
 import type { Change, KeyValues } from './key-values.js'
 
 /** A database that is opened on first use, so that it doesn't slow down the node's start. */
 export class LazyKeyValues implements KeyValues {
   readonly #open: () => Promise<KeyValues>
   #opening: Promise<KeyValues> | undefined
+  #values: KeyValues | undefined
 
   constructor (open: () => Promise<KeyValues>) {
     this.#open = open
@@ -11,6 +13,14 @@ export class LazyKeyValues implements KeyValues {
 
   async get (key: string): Promise<Uint8Array | undefined> {
     return await (await this.#opened()).get(key)
+  }
+
+  getSync (key: string): Uint8Array | undefined {
+    if (this.#values == null) {
+      throw new StorageError(`Could not read ${key}, because the database isn't open`)
+    }
+
+    return this.#values.getSync(key)
   }
 
   async write (changes: readonly Change[], durable: boolean): Promise<void> {
@@ -32,7 +42,8 @@ export class LazyKeyValues implements KeyValues {
       this.#opening = undefined
       throw err
     })
+    this.#values = await this.#opening
 
-    return await this.#opening
+    return this.#values
   }
 }

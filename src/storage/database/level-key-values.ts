@@ -136,6 +136,19 @@ export class LevelKeyValues implements KeyValues {
     return await this.#guarded(async () => kept == null ? undefined : checked(key, kept))
   }
 
+  /** Without a tally, a damaged value is returned as an empty one, as in `list`. */
+  getSync (key: string): Uint8Array | undefined {
+    try {
+      const kept = this.#level.getSync(key)
+      return kept && this.#listed(key, kept)
+    } catch (err) {
+      if (this.options.isCounted === false && isDamage(err)) {
+        return new Uint8Array(0)
+      }
+      throw refusal(this.folder, err)
+    }
+  }
+
   /** Plans a call to LevelDB after the one in progress. Until then, further keys can join it. */
   #newReadGroup (): ReadGroup {
     const keys: string[] = []

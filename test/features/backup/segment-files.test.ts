@@ -53,7 +53,7 @@ describe('the files of segments in a backup', () => {
   const keysWith = (height: number): string[] =>
     [...store.objects].filter(([, { data }]) => Buffer.from(data).includes(`record ${height}.`)).map(([key]) => key)
   const erase = async (height: number, damaged: 'report' | 'delete' = 'report'): Promise<void> => {
-    await eraseInFiles(folder, chain.stream, [{ from: height, to: height + 1 }], damaged)
+    await eraseInFiles(folder, chain.stream, () => [{ from: height, to: height + 1 }], damaged)
   }
   /** Returns the first segment as a run has it that ends with this frame. */
   const upTo = ({ end, lastHash }: Frame): BackedUpSegment => ({
@@ -180,7 +180,7 @@ describe('the files of segments in a backup', () => {
     append()
     await copy(0)
     await chain.seal([0, 1, 2])
-    await copy(0, { erased: { heights: [{ from: 0, to: 1 }], isCompanion: false } })
+    await copy(0, { erased: { within: () => [{ from: 0, to: 1 }], isCompanion: false } })
     expect([names(), keysWith(0)]).to.deep.equal([['0-1.segment'], []])
     expect(countRetained(await removeRetained(store))).to.equal(1)
 

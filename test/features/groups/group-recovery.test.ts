@@ -52,7 +52,7 @@ describe('a group after a recovery', () => {
       client,
       meter: NO_METER,
       logger: memoryLog,
-      catalog: { dueErasures: () => undefined },
+      catalog: { firstErasedIn: () => undefined },
       services: { read: { read } }
     }
     await start()

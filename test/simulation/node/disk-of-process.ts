@@ -194,7 +194,7 @@ export class DiskOfProcess implements Disk {
     return { freeBytes: this.#disk.trouble.full ? 0 : 2 ** 32, totalBytes: 2 ** 33 }
   }
 
-  async get (key: string): Promise<Uint8Array | undefined> {
+  get (key: string): Uint8Array | undefined {
     return this.#disk.values.get(key)
   }
 
@@ -297,7 +297,8 @@ class FileOfProcess implements DiskFile {
 /** The database of one process: the disk's own `list` is of files. */
 export function valuesOf (disk: DiskOfProcess): KeyValues {
   return {
-    get: async key => await disk.get(key),
+    get: async key => disk.get(key),
+    getSync: key => disk.get(key),
     write: async (changes, durable) => {
       await disk.write(changes, durable).catch((err: unknown) => {
         throw new StorageError((err as Error).message, { cause: err })

@@ -266,6 +266,7 @@ function wholeFrame (bytes: Uint8Array): Frame | undefined {
 export async function stateOf (disk: SimDisk): Promise<NodeState | undefined> {
   const values: KeyValues = {
     get: async key => disk.values.get(key),
+    getSync: key => disk.values.get(key),
     list: async (prefix, from = '', limit = Infinity) => disk.list(prefix, from, limit),
     write: async () => {
       throw new Error('only to look at')

@@ -53,12 +53,10 @@ export function miscompact (mistakes: readonly BrokenNode[]): () => void {
       )
     }
   }
-  const { dueErasures } = Object.getOwnPropertyDescriptors(CatalogActor.prototype)
+  const { lastDueOf } = Object.getOwnPropertyDescriptors(CatalogActor.prototype)
   if (mistakes.includes('unerased-copy')) {
-    CatalogActor.prototype.dueErasures = function (stream, since) {
-      return this.byStream(stream)?.genesis.companionOf == null
-        ? dueErasures.value!.call(this, stream, since)
-        : undefined
+    CatalogActor.prototype.lastDueOf = function (stream) {
+      return this.lastDue.get(stream)
     }
   }
 
@@ -66,6 +64,6 @@ export function miscompact (mistakes: readonly BrokenNode[]): () => void {
     Object.defineProperties(Marks, { of })
     Object.defineProperties(KeyTable.prototype, { ordinal })
     Object.defineProperties(SealVoter.prototype, { collect })
-    Object.defineProperties(CatalogActor.prototype, { dueErasures })
+    Object.defineProperties(CatalogActor.prototype, { lastDueOf })
   }
 }

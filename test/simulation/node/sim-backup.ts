@@ -44,7 +44,7 @@ export async function backUp (client: Client, order: typeof inCutOrder, pause: (
 
   for (const { stream, height } of streams) {
     must(
-      isIn(partOf(catalog, erasures).due.get(stream.id) ?? [], height),
+      partOf(catalog, erasures).heights.runsIn(stream.id, { from: height, to: height + 1 }).length > 0,
       () => `a backup lacks the data of block ${height} of ${stream.name}, and its catalog has no erasure of it`
     )
   }

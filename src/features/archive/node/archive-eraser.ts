@@ -266,7 +266,7 @@ export class ArchiveEraser extends KeyedJob<StreamId> {
     const { descriptor } = shards.tail(stream) ?? {}
 
     return descriptor != null && !clean.has(descriptor.number) &&
-      (catalog.dueErasures(stream)?.at(-1)?.to ?? 0) > descriptor.baseHeight
+      catalog.firstErasedIn(stream, { from: descriptor.baseHeight, to: Infinity }) != null
   }
 
   /**
@@ -322,7 +322,7 @@ export class ArchiveEraser extends KeyedJob<StreamId> {
     for (const object of own.filter(({ version }) => version == null)) {
       try {
         const archived = await this.#objects.open(segment, object)
-        if (archived.notErased(this.#runtime.catalog.dueErasures(stream) ?? []).length === 0) {
+        if (archived.notErased(this.#objects.dueIn(segment)).length === 0) {
           clean.push(object)
         }
       } catch (err) {
@@ -345,30 +345,30 @@ export class ArchiveEraser extends KeyedJob<StreamId> {
   async *#affected (stream: StreamId): AsyncGenerator<number, void, undefined> {
     const { catalog, sealHistory } = this.#runtime
     const end = sealedBelow(this.#runtime, stream)
-    let checkedBelow = 0
-    for (const range of catalog.dueErasures(stream, this.#checkedTo.get(stream)) ?? []) {
-      for (let height = Math.max(range.from, checkedBelow); height < range.to; height = checkedBelow) {
-        let number = 0
-        let high = end
-        while (high - number > 1) {
-          const middle = (number + high) >>> 1
-          if ((await sealHistory.segment(stream, middle, this.signal)).descriptor.baseHeight <= height) {
-            number = middle
-          } else {
-            high = middle
-          }
-        }
-        checkedBelow = end === 0 ? 0 : (await this.#objects.certified(stream, number)).certificate.end
-        if (height < checkedBelow) {
-          yield number
-        } else if (number + 1 < end) {
-          // The height is in the gap of a recovery, so the search continues with the next segment.
-          checkedBelow = (await sealHistory.segment(stream, number + 1, this.signal)).descriptor.baseHeight
-          yield number
+    const firstFrom = (from: Height): Height | undefined =>
+      catalog.firstErasedIn(stream, { from, to: Infinity }, this.#checkedTo.get(stream))
+    let height = end === 0 ? undefined : firstFrom(0)
+    while (height != null) {
+      let number = 0
+      let high = end
+      while (high - number > 1) {
+        const middle = (number + high) >>> 1
+        if ((await sealHistory.segment(stream, middle, this.signal)).descriptor.baseHeight <= height) {
+          number = middle
         } else {
-          return
+          high = middle
         }
       }
+      let checkedBelow = (await this.#objects.certified(stream, number)).certificate.end
+      if (height >= checkedBelow) {
+        if (number + 1 === end) {
+          return
+        }
+        // The height is in the gap of a recovery, so the search continues with the next segment.
+        checkedBelow = (await sealHistory.segment(stream, number + 1, this.signal)).descriptor.baseHeight
+      }
+      yield number
+      height = firstFrom(checkedBelow)
     }
   }
 }

@@ -25,7 +25,9 @@ export class ColdArchive implements ColdStorage {
       clock,
       bytesPerSecond: nodeOptions.archiveBytesPerSecond,
       notDue: async archived => {
-        const notDue = (): HeightRange[] => archived.notDue(catalog.dueErasures(archived.segment.stream) ?? [])
+        const { segment: { stream, descriptor }, seal: { certificate } } = archived
+        const range = { from: descriptor.baseHeight, to: certificate.end }
+        const notDue = (): HeightRange[] => archived.notDue(catalog.erasedIn(stream, range))
         if (notDue().length > 0) {
           await catalogStream.catchUp()
         }

@@ -181,7 +181,7 @@ export class SegmentObjects {
     }
 
     const nowMs = this.#runtime.clock.nowMicros() / 1000
-    const hasErased = best != null && best.notErased(this.#due(segment)).length > 0
+    const hasErased = best != null && best.notErased(this.dueIn(segment)).length > 0
     const lock = hasErased ? await this.#store.lockOf(best!.object, { signal: this.#signal }) : undefined
     const isLocked = lock != null && lock.untilMs > nowMs
     // Readers would try an invalid object first if it has the same form (number of erased blocks) as the best one. It
@@ -201,7 +201,7 @@ export class SegmentObjects {
   async verified (segment: CertifiedSegment, object: SegmentObject): Promise<ArchivedSegment> {
     const archived = await this.open(segment, object)
     const { clock } = this.#runtime
-    await archived.verify({ due: this.#due(segment), pace: this.#paceRead, clock, signal: this.#signal })
+    await archived.verify({ due: this.dueIn(segment), pace: this.#paceRead, clock, signal: this.#signal })
 
     return archived
   }
@@ -214,7 +214,7 @@ export class SegmentObjects {
     const archived = await ArchivedSegment.open(this.#store, object, segment, this.#runtime.verify, {
       signal: this.#signal
     })
-    if (archived.notDue(this.#due(segment)).length > 0) {
+    if (archived.notDue(this.dueIn(segment)).length > 0) {
       await this.#claim.confirm(this.#signal)
     }
 
@@ -243,7 +243,7 @@ export class SegmentObjects {
     if (object != null && other == null && !this.#damaged.has(segmentPrefix(segment.stream, segment.number))) {
       try {
         const archived = await this.open(segment, object)
-        await archived.verifySample(this.#runtime.clock, { due: this.#due(segment), signal: this.#signal })
+        await archived.verifySample(this.#runtime.clock, { due: this.dueIn(segment), signal: this.#signal })
         return
       } catch (err) {
         if (!(err instanceof ArchiveDamagedError)) {
@@ -320,7 +320,7 @@ export class SegmentObjects {
         isLocal
           ? framesOfStore(async () => await sealedSegments.store(segment.segment))
           : valid.frames({ clock, signal }),
-      due: this.#due(segment),
+      due: this.dueIn(segment),
       lock,
       paceCheck: this.#paceCheck,
       pace: async bytes => {
@@ -355,8 +355,11 @@ export class SegmentObjects {
     return objects.filter(({ seal }) => seal === sealNameOf(certificate.hash))
   }
 
-  #due ({ stream, descriptor }: CertifiedSegment): readonly HeightRange[] {
-    return descriptor.settings.erasable === true ? this.#runtime.catalog.dueErasures(stream) ?? [] : []
+  /** Returns the heights of a segment whose erasure is due. */
+  dueIn ({ stream, descriptor, certificate }: CertifiedSegment): readonly HeightRange[] {
+    const range = { from: descriptor.baseHeight, to: certificate.end }
+
+    return descriptor.settings.erasable === true ? this.#runtime.catalog.erasedIn(stream, range) : []
   }
 }
 

@@ -48,8 +48,8 @@ export interface CopyContext {
    * run began. With `now`, it is the current number.
    */
   readonly archivedBelow: (stream: StreamId, when?: 'now') => Promise<number>
-  /** Returns the heights of a stream whose erasure is due in the catalog. @default none */
-  readonly dueIn?: (stream: StreamId) => readonly HeightRange[]
+  /** Returns the heights within a range whose erasure is due in the catalog. @default none */
+  readonly dueIn?: (stream: StreamId, range: HeightRange) => readonly HeightRange[]
   readonly onRead: (bytes: number) => void
   /** the hints for the stream's entry, which the copy updates */
   readonly hints?: Hints
@@ -385,7 +385,8 @@ async function copyRange (
   const { stream, receipt, seals, genesis: genesisBytes } = cut
   const { companionOf } = decodeGenesis(genesisBytes)
   // A node that lags still serves erased data. It would stay in the files, because runs only apply new erasures there.
-  const erased = { heights: dueIn?.(companionOf ?? stream.id) ?? [], isCompanion: companionOf != null }
+  const within = (range: HeightRange): readonly HeightRange[] => dueIn?.(companionOf ?? stream.id, range) ?? []
+  const erased = { within, isCompanion: companionOf != null }
   let writer: SegmentWriter | undefined
   let at = from
   let lastHash: Uint8Array = new Uint8Array(0)

@@ -97,7 +97,7 @@ export class RunCopier {
         }
         return archivedBelowIn(current, id)
       },
-      dueIn: id => partOf(state, erasures).due.get(id) ?? [],
+      dueIn: (id, range) => partOf(state, erasures).heights.runsIn(id, range),
       onRead: (read: number) => {
         this.bytes += read
         this.#reportProgress()

@@ -1,7 +1,7 @@
 /** Adds frames to what a backup has of a segment. */
 import { writeSegmentObject } from '../../archive/store/write-segment-object.js'
 import { systemClock } from '../../../base/clock.js'
-import { BlockKind, Codec, concat, withoutData } from '../../../chain/index.js'
+import { BlockKind, Codec, concat, erasableRangeOf, withoutData } from '../../../chain/index.js'
 import { bytesOfParts, toParts } from '../../../storage/segments/packed-format.js'
 import { readParts, writePart } from '../folder/open-parts.js'
 import type { Certificate, DescribedSegment, Frame, Height, HeightRange } from '../../../chain/index.js'
@@ -26,10 +26,10 @@ export interface SegmentWriterOptions {
   /** the codec of the frames in the segment's existing parts, which don't record it @default unknown */
   readonly earlierCodec?: Codec | undefined
   /**
-   * the heights whose data is left out of all new files. For a companion, which has the survivors of another stream's
-   * compaction, they are heights in that compacted stream @default none
+   * `within` returns the heights in a range whose data is left out of all new files. For a companion, which has the
+   * survivors of another stream's compaction, they are heights in that compacted stream @default none
    */
-  readonly erased?: { readonly heights: readonly HeightRange[], readonly isCompanion: boolean }
+  readonly erased?: { readonly within: (range: HeightRange) => readonly HeightRange[], readonly isCompanion: boolean }
   /** the maximum bytes of frames in memory. Further frames are written to temporary files @default 64 MiB */
   readonly bufferBytes?: number
 }
@@ -154,7 +154,8 @@ export class SegmentWriter {
   }
 
   #withoutErased (frames: Uint8Array): Uint8Array {
-    const { heights = [], isCompanion } = this.#options.erased ?? {}
+    const { within, isCompanion } = this.#options.erased ?? {}
+    const heights = within?.(erasableRangeOf(frames, isCompanion)) ?? []
 
     return heights.length === 0 ? frames : withoutData(frames, heights, isCompanion)
   }

@@ -97,7 +97,7 @@ export class BackupFolder {
 
   /** Returns the numbers of the completed runs, ascending. */
   async runs (): Promise<number[]> {
-    return (await this.#keys('runs/')).flatMap(key => {
+    return (await this.keys('runs/')).flatMap(key => {
       const [, run] = RUN_KEY.exec(key) ?? []
       return run == null ? [] : [Number(run)]
     }).sort((a, b) => a - b)
@@ -157,7 +157,7 @@ export class BackupFolder {
     }
     await this.remove(older.map(run => ({ key: runKeyOf(run) })))
     const needed = groupBy(manifests.flatMap(({ catalog, streams }) => [catalog, ...streams]), ({ id }) => id)
-    const keysByStream = groupBy(await this.#keys('streams/'), key => key.split('/')[1]!)
+    const keysByStream = groupBy(await this.keys('streams/'), key => key.split('/')[1]!)
     const stored = [...keysByStream].filter(([id]) => isHashId(id))
     const unneeded = await inParallel(
       stored,
@@ -204,16 +204,12 @@ export class BackupFolder {
    */
   async openProof (stream: StreamId, place: SegmentPlace): Promise<OpenProof | undefined> {
     const key = `${placePrefix(stream, place)}.open`
-    const bytes = await this.store.get(key)
-    if (bytes == null) {
-      return undefined
-    }
-    const content = bytes.subarray(HASH_BYTES)
-    if (!bytesEqual(sha256(content), bytes.subarray(0, HASH_BYTES))) {
-      throw this.damaged(key, 'its checksum is wrong')
+    const content = await this.readChecked(key)
+    if (content instanceof InvalidBackupError) {
+      throw content
     }
 
-    return decodeOpenProof(content)
+    return content && decodeOpenProof(content)
   }
 
   /**
@@ -221,8 +217,24 @@ export class BackupFolder {
    * segment can then be restored without the predecessor's file.
    */
   async writeOpenProof (stream: StreamId, place: SegmentPlace, openProof: OpenProof): Promise<void> {
-    const content = encodeOpenProof(openProof)
-    await this.#put(`${placePrefix(stream, place)}.open`, concat([sha256(content), content]))
+    await this.writeChecked(`${placePrefix(stream, place)}.open`, encodeOpenProof(openProof))
+  }
+
+  /** Returns what `writeChecked` has written, or the error if the file is damaged; undefined if there is no file. */
+  async readChecked (key: string): Promise<Uint8Array | InvalidBackupError | undefined> {
+    const bytes = await this.store.get(key)
+    if (bytes == null) {
+      return undefined
+    }
+    const content = bytes.subarray(HASH_BYTES)
+    const isIntact = bytesEqual(sha256(content), bytes.subarray(0, HASH_BYTES))
+
+    return isIntact ? content : this.damaged(key, 'its checksum is wrong')
+  }
+
+  /** Writes a file that begins with the SHA-256 of its content. */
+  async writeChecked (key: string, content: Uint8Array): Promise<void> {
+    await this.#put(key, concat([sha256(content), content]))
   }
 
   async seals (stream: StreamId): Promise<StoredSeals> {
@@ -269,7 +281,7 @@ export class BackupFolder {
     await this.retrying(async () => await this.store.put(key, bytes))
   }
 
-  async #keys (prefix: string): Promise<string[]> {
+  async keys (prefix: string): Promise<string[]> {
     const keys: string[] = []
     for await (const { key } of this.store.list(prefix)) {
       keys.push(key)

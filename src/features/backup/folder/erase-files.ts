@@ -3,7 +3,8 @@ import { sealNameOf } from '../../archive/store/layout.js'
 import { writeSegmentObject } from '../../archive/store/write-segment-object.js'
 import { systemClock } from '../../../base/clock.js'
 import { ArchiveDamagedError, CorruptSegmentError, InvalidBackupError } from '../../../base/errors.js'
-import { hasDataIn, rangesWithin, withoutData } from '../../../chain/index.js'
+import { hasDataIn, withoutData } from '../../../chain/index.js'
+import { ALL_HEIGHTS } from '../../../chain/heights.js'
 import { decodeSegmentHeader, SEGMENT_HEADER_BYTES_MAX } from '../../../storage/segments/segment-header.js'
 import { readParts, writePart } from './open-parts.js'
 import type { SegmentObject } from '../../archive/store/layout.js'
@@ -18,23 +19,20 @@ import type { OpenPart } from './stream-files.js'
  * Destroys the data of erased blocks in the files of a stream, which all runs share, so that restoring an earlier run
  * can't bring the data back. This includes the files that an interrupted run has left.
  *
- * @param runs - the ranges of heights whose data is destroyed. They have nothing to do with the runs of the backup
+ * @param erasedIn - returns the heights within a range whose data is destroyed
  * @param damaged - whether a file that is too damaged to be rewritten is reported or deleted. If no run will copy the
  *   stream again, deleting the file is the only remedy
  * @param isCompanion - true if the files are those of a companion, which has the survivors of another stream's
- *   compaction. `runs` are then heights in that compacted stream
+ *   compaction. The heights are then those in that compacted stream
  * @throws {InvalidBackupError} naming a damaged file
  */
 export async function eraseInFiles (
   folder: BackupFolder,
   stream: StreamId,
-  runs: readonly Run[],
+  erasedIn: (range: Run) => readonly Run[],
   damaged: 'report' | 'delete',
   isCompanion = false
 ): Promise<void> {
-  if (runs.length === 0) {
-    return
-  }
   const { objects, parts, unfinished } = await folder.files(stream)
   await folder.remove(unfinished)
   const seals = await folder.seals(stream)
@@ -42,8 +40,8 @@ export async function eraseInFiles (
     sealNameOf(hash),
     { from: seals.naming(segment)?.certificate.end ?? 0, end }
   ]))
-  const mayHaveData = ({ from, end } = { from: 0, end: Infinity }): boolean =>
-    isCompanion || rangesWithin(runs, from, end).length > 0
+  const dueIn = ({ from, end } = { from: 0, end: Infinity }): readonly Run[] =>
+    erasedIn(isCompanion ? ALL_HEIGHTS : { from, to: end })
   const replace = async (file: ListedObject, copying: Promise<boolean>): Promise<void> => {
     const isReplaced = await copying.catch((err: unknown) => {
       const isOfObject = err instanceof ArchiveDamagedError || err instanceof CorruptSegmentError
@@ -56,11 +54,17 @@ export async function eraseInFiles (
     await folder.remove(isReplaced ? [file] : [])
   }
 
-  for (const object of objects.filter(({ seal }) => mayHaveData(heights.get(seal)))) {
-    await replace(object, copyObject(folder, object, runs, isCompanion))
+  for (const object of objects) {
+    const due = dueIn(heights.get(object.seal))
+    if (due.length > 0) {
+      await replace(object, copyObject(folder, object, due, isCompanion))
+    }
   }
-  for (const part of parts.filter(part => mayHaveData(part))) {
-    await replace(part, copyPart(folder, stream, part, runs, isCompanion))
+  for (const part of parts) {
+    const due = dueIn(part)
+    if (due.length > 0) {
+      await replace(part, copyPart(folder, stream, part, due, isCompanion))
+    }
   }
 }
 

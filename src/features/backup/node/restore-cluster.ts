@@ -18,7 +18,7 @@ import { chooseCut, logOf } from '../../../client/admin/choose-cut.js'
 import { recoveredSource } from '../../../client/admin/recover.js'
 import { CatalogStore } from '../../../cluster/catalog-store.js'
 import { archive } from '../../../cluster/state/archive.js'
-import { applySeal, encodeState, levelOf, partOf } from '../../../cluster/state/catalog-state.js'
+import { applySeal, levelOf, partOf } from '../../../cluster/state/catalog-state.js'
 import { members } from '../../../cluster/state/members.js'
 import { recoveryKeys } from '../../../cluster/state/recovery-keys.js'
 import { encodeOpenProof } from '../../../protocols/open/codec.js'
@@ -200,7 +200,7 @@ export async function continueCatalog (
   for (const index of nodes.keys()) {
     const storage = await openStorage(index)
     try {
-      await CatalogStore.inherit(storage, encodeState(state), state.cluster)
+      await CatalogStore.install(storage, state)
       if (index === 0) {
         await storeCatalog(storage, state, seals, [recoveredSource(cut, signed), source], signal)
       }

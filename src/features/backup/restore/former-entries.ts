@@ -13,7 +13,7 @@ import type { CatalogCommand, StreamId } from '../../../chain/index.js'
 import type { FormerEntry } from '../../../chain/pb/catalog.pb.js'
 import type { CatalogState } from '../../../cluster/state/catalog-state.js'
 import type { NamedStream } from '../../../cluster/state/streams.js'
-import type { ReplayObserver } from '../sources/catalog-replay.js'
+import type { ReplayObserver } from '../../../cluster/catalog-store.js'
 import type { Step } from './step.js'
 import type { Restoring } from './types.js'
 

@@ -6,7 +6,7 @@ import {
   StreamUnavailableError
 } from '../../../base/errors.js'
 import { BlockKind, kindOf } from '../../../chain/index.js'
-import { commandOf } from '../../../cluster/catalog-store.js'
+import { applyFrame } from '../../../cluster/catalog-store.js'
 import {
   applyBlock,
   applySeal,
@@ -15,6 +15,7 @@ import {
   foundCatalog,
   partOf
 } from '../../../cluster/state/catalog-state.js'
+import { erasures } from '../../../cluster/state/erasures.js'
 import { streams } from '../../../cluster/state/streams.js'
 import { verifySignature } from '../../../transport/signatures.js'
 import { TRANSACTION_STREAMS } from '../../transactions/rules/coordinator-streams.js'
@@ -23,18 +24,11 @@ import { formatCount } from '../../../base/format-count.js'
 import type { CatalogCommand, Frame, StreamId } from '../../../chain/index.js'
 import type { CoreClient } from '../../../client/core-client.js'
 import type { Partition } from '../../../client/partition.js'
+import type { ReplayObserver } from '../../../cluster/catalog-store.js'
 import type { CatalogState } from '../../../cluster/state/catalog-state.js'
 import type { NamedStream } from '../../../cluster/state/streams.js'
 import type { BackupFolder } from '../folder/backup-folder.js'
 import type { BackedUpStream } from '../folder/manifest.js'
-
-/** Watches a replay of the catalog. */
-export interface ReplayObserver {
-  /** is called with each command before the command is checked */
-  before?(command: CatalogCommand): void
-  /** is called with each valid command after the command was applied */
-  applied?(command: CatalogCommand): void
-}
 
 /**
  * Brings `state` up to the end of a backed-up catalog, by applying the blocks that `state` doesn't include yet.
@@ -55,7 +49,7 @@ export async function replayCatalog (
     }
     for await (const frame of framesOfSegment(folder, files, segment, catalog)) {
       signal.throwIfAborted()
-      await applyFrame(state, frame, observer)
+      await applyFrame(state, frame, verifySignature, observer)
     }
   }
 }
@@ -76,7 +70,7 @@ export async function applyNew (
   let end = state.end
   for await (const batch of catalog.frames({ from: end, fresh: true, signal })) {
     for (const frame of batch.frames) {
-      await applyFrame(state, frame, observer)
+      await applyFrame(state, frame, verifySignature, observer)
     }
     end = batch.to
   }
@@ -100,23 +94,6 @@ export async function currentCatalog (
   await applyNew(catalog, state, signal)
 
   return state
-}
-
-async function applyFrame (state: CatalogState, frame: Frame, observer: ReplayObserver | undefined): Promise<void> {
-  applySeal(state, frame)
-  for (const cursor = frame.cursor(); frame.kind === BlockKind.data && cursor.next();) {
-    const { height, data } = cursor
-    if (height >= state.end) {
-      const read = await commandOf(Uint8Array.from(data), state, verifySignature)
-      const command = read instanceof InvalidDescriptorError ? undefined : read
-      if (command != null) {
-        observer?.before?.(command)
-      }
-      if (applyBlock(state, { height, timestamp: frame.timestamp, command }) == null && command != null) {
-        observer?.applied?.(command)
-      }
-    }
-  }
 }
 
 /**
@@ -143,7 +120,10 @@ export async function wasRemoved (
 }
 
 export function copyOf (state: CatalogState): CatalogState {
-  return decodeState(encodeState(state))
+  const copy = decodeState(encodeState(state))
+  partOf(copy, erasures).heights.copyFrom(partOf(state, erasures).heights)
+
+  return copy
 }
 
 /** Returns the streams that exist, without the catalog. */

@@ -42,7 +42,7 @@ const FOUND_BLOCKS = 4_096
 const SEARCHED_BYTES = 64 * 1024 * 1024
 
 export interface GroupSourceOptions extends LocalReaders {
-  readonly catalog: Pick<CatalogActor, 'dueErasures'>
+  readonly catalog: Pick<CatalogActor, 'firstErasedIn'>
   readonly meter: Meter
   readonly logger: (name: string) => Logger
 }
@@ -52,8 +52,7 @@ export function groupSource (id: StreamId, node: GroupSourceOptions): GroupSourc
     failedBlocks: async (heights, signal) => {
       const blocks = await failedBlocksOf(await node.client.openPartition(id, { signal }), heights, signal)
       // The blocks may come from a node that doesn't know of an erasure yet, so erased blocks are also removed here.
-      const erased = node.catalog.dueErasures(id) ?? []
-      return new Map([...blocks].filter(([height]) => !isInAscending(erased, height)))
+      return new Map([...blocks].filter(([from]) => node.catalog.firstErasedIn(id, { from, to: from + 1 }) == null))
     },
     search: async (range, keys, signal) => await searchSource(id, node, range, keys, signal),
     follow: (from, order, signal) => followSource(id, node, from, order, signal)

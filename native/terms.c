@@ -11,6 +11,9 @@
 #include <string.h>
 
 #define ANY_HASH 0
+/* A hash has 53 bits. A pair has its first 32 bits in one word, and the other bits in a second one. */
+#define SECOND_WORD_BITS 21
+#define PAIR_WORDS 3
 /* A record may have this many indexed headers, or one for each `BYTES_PER_HEADER` bytes if that is more. */
 #define HEADERS_MIN 8
 #define BYTES_PER_HEADER 16
@@ -21,23 +24,25 @@ typedef struct {
   size_t used;
 } pairs;
 
-static bool add_pair(pairs *out, uint32_t hash, uint32_t ordinal) {
-  if (out->length - out->used < 2) {
+static bool add_pair(pairs *out, uint64_t hash, uint32_t ordinal) {
+  if (out->length - out->used < PAIR_WORDS) {
     return false;
   }
-  out->words[out->used++] = hash;
+  out->words[out->used++] = (uint32_t) (hash >> SECOND_WORD_BITS);
+  out->words[out->used++] = (uint32_t) (hash & ((1u << SECOND_WORD_BITS) - 1));
   out->words[out->used++] = ordinal;
 
   return true;
 }
 
-static uint32_t hash_of(const uint8_t *bytes, uint32_t length) {
+static uint64_t hash_of(const uint8_t *bytes, uint32_t length) {
   uint8_t digest[SHA256_BYTES];
   sha256_state context;
   SHA256_Init(&context);
   SHA256_Update(&context, bytes, length);
   SHA256_Final(digest, &context);
-  const uint32_t hash = read_u32_be(digest);
+  const uint64_t hash = (uint64_t) read_u32_be(digest) << SECOND_WORD_BITS |
+                        read_u32_be(digest + 4) >> (32 - SECOND_WORD_BITS);
 
   return hash == ANY_HASH ? 1 : hash;
 }

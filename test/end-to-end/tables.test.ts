@@ -15,7 +15,8 @@ import {
   TrimmedError,
   UnconfirmedError
 } from '../../src/base/errors.js'
-import { fromText, hashOfKey, verifyProof } from '../../src/chain/index.js'
+import { fromText, verifyProof } from '../../src/chain/index.js'
+import { indexHashOf } from '../../src/storage/segments/key-pairs.js'
 import { keyTerm } from '../../src/chain/records/selector.js'
 import { Client, json, partitionOfKey, StreamBlock } from '../../src/api/surface.js'
 import { verifySignature } from '../../src/transport/signatures.js'
@@ -33,8 +34,8 @@ import type { CallsByName } from '../client/changed-connector.js'
 
 const SEGMENT_BYTES = 64 * 1024
 const SMALL = { keyIndex: true, segmentBytes: SEGMENT_BYTES }
-/** two keys with the same 32-bit hash */
-const TWINS = ['key-8337', 'key-15029'] as const
+/** two keys with the same hash in an index */
+const TWINS = ['1ab40add089745', '1a9652bdbc5fa9'] as const
 
 describe('keys', () => {
   let cluster: VirtualCluster
@@ -119,7 +120,7 @@ describe('keys', () => {
     })
 
     it('returns the blocks that a scan returns, from sealed and open segments, and no other key with the same hash', async () => {
-      expect(hashOfKey(fromText(TWINS[0]))).to.equal(hashOfKey(fromText(TWINS[1])))
+      expect(new Set(TWINS.map(key => indexHashOf(keyTerm(fromText(key)).digest))).size).to.equal(1)
       const scanned = (await collect(stream.stream())).filter(block => block.text().startsWith('v'))
       const found = await collect(stream.stream({ key: TWINS[0] }))
 

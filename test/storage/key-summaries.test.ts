@@ -1,7 +1,10 @@
 import { expect } from 'chai'
-import { systemClock } from '../../src/base/clock.js'
+import { nextTurn, systemClock } from '../../src/base/clock.js'
+import { fromText } from '../../src/chain/index.js'
+import { keyTerm } from '../../src/chain/records/selector.js'
 import { MapCache } from '../../src/storage/disk/map-cache.js'
-import { ANY_HASH, KeyFiles } from '../../src/storage/segments/key-files.js'
+import { KeyFiles } from '../../src/storage/segments/key-files.js'
+import { ANY_HASH, hashAt, indexHashOf, ordinalAt, pairOf } from '../../src/storage/segments/key-pairs.js'
 import { KeySummaries } from '../../src/storage/segments/key-summaries.js'
 import { appendSeal, segmentHeader } from './frames.js'
 import { MemoryDisk } from './memory-disk.js'
@@ -11,7 +14,9 @@ const TAG = 5
 const header = segmentHeader({ number: 65, baseHeight: 37, erasable: true })
 const { stream, segment } = header
 const summary = { stream, first: 64, tag: 9 }
-const index = async (): Promise<Uint32Array[]> => [Uint32Array.of(7, 0, 7, 1, 8, 1)]
+const pairs = (...all: Array<[hash: number, ordinal: number]>): Uint32Array =>
+  Uint32Array.from(all.flatMap(([hash, ordinal]) => pairOf(hash, ordinal)))
+const index = async (): Promise<Uint32Array[]> => [pairs([7, 0], [7, 1], [8, 1])]
 
 describe('a summary of key indexes', () => {
   let storage: MemoryStorage
@@ -34,7 +39,7 @@ describe('a summary of key indexes', () => {
   it('lists each hash of a segment once, and a segment that the node lacks for any hash', async () => {
     storage = await storage.reopen()
 
-    expect([...(await storage.searchSummary(summary, [7]))!(7)]).to.deep.equal([ANY_HASH, 0, 7, 1, 8, 1])
+    expect((await storage.searchSummary(summary, [7]))!(7)).to.deep.equal(pairs([ANY_HASH, 0], [7, 1], [8, 1]))
   })
 
   it('counts as missing if it has another tag, or is damaged', async () => {
@@ -45,8 +50,32 @@ describe('a summary of key indexes', () => {
     expect(await storage.searchSummary(summary, [7])).to.equal(undefined)
   })
 
+  it('loses the hashes that only erased blocks had, and can be searched during the whole erasure', async () => {
+    let isErasing = true
+    const erasing = storage.erase(segment, [{ from: 38, to: 39 }]).finally(() => {
+      isErasing = false
+    })
+    // oxlint-disable-next-line no-unmodified-loop-condition -- the erasure ends the loop
+    while (isErasing) {
+      expect(await storage.searchSummary(summary, [7])).to.be.a('function')
+      expect(await storage.searchKeys(segment, TAG, [7])).to.be.a('function')
+      await nextTurn(systemClock)
+    }
+    await erasing
+    storage = await storage.reopen()
+
+    expect((await storage.searchSummary(summary, [7]))!(7)).to.deep.equal(pairs([ANY_HASH, 0], [7, 1]))
+    expect((await storage.searchKeys(segment, TAG, [7]))!(7)).to.deep.equal(pairs([7, 0]))
+  })
+
+  it('is removed by an erasure if the index is damaged, which alone tells the erased hashes', async () => {
+    storage.memory.bytes(storage.memory.paths.find(path => path.endsWith('.keys'))!).fill(0, 24)
+    await storage.erase(segment, [{ from: 38, to: 39 }])
+
+    expect(storage.memory.paths.filter(path => /keys|summary/.test(path))).to.deep.equal([])
+  })
+
   const CHANGES: Record<string, () => Promise<unknown>> = {
-    erased: async () => await storage.erase(segment, []),
     removed: async () => await storage.remove(segment),
     quarantined: async () => await storage.quarantine(segment),
     'indexed with other headers': async () => await storage.indexKeys(segment, TAG + 1, index)
@@ -69,13 +98,21 @@ describe('a summary of key indexes', () => {
     expect(paths()).to.deep.equal([])
   })
 
-  it('lists a segment for any hash if its hashes exceed the limit', async () => {
+  it('has every hash of large and small indexes when it is built in many passes', async () => {
     const options = { disk: new MemoryDisk(), maps: new MapCache(), clock: systemClock }
     const indexes = new KeyFiles('.keys', options)
-    const summaries = new KeySummaries(indexes, options, 3)
-    await indexes.write('index', TAG, () => [Uint32Array.of(7, 0, 8, 1)])
-    await summaries.build('all', 1, { tag: TAG, paths: ['index', 'index'] })
+    const summaries = new KeySummaries(indexes, options, 4_096)
+    const hashes = Array.from({ length: 5_000 }, (_, at) => indexHashOf(keyTerm(fromText(`key ${at}`)).digest))
+    await indexes.write('large', TAG, () => [...hashes, ...hashes].map((hash, at) => pairs([hash, at])))
+    await indexes.write('small', TAG, () => hashes.slice(0, 10).map((hash, at) => pairs([hash, at])))
+    await summaries.build('all', 1, { tag: TAG, paths: ['small', 'large'] })
+    const bucketOf = (await summaries.files.search('all', 1, hashes))!
+    const segmentsWith = (hash: number): number[] => {
+      const bucket = bucketOf(hash)
+      const places = [...bucket.keys()].filter(at => at % 3 === 0 && hashAt(bucket, at) === hash)
+      return places.map(at => ordinalAt(bucket, at))
+    }
 
-    expect([...(await summaries.files.search('all', 1, [7]))!(7)]).to.deep.equal([7, 0, 8, 0, ANY_HASH, 1])
+    expect(hashes.map(segmentsWith)).to.deep.equal(hashes.map((_, at) => at < 10 ? [0, 1] : [1]))
   })
 })

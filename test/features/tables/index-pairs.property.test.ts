@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import fc from 'fast-check'
-import { encodeRecord, FrameBuilder, fromText, hashOfKey } from '../../../src/chain/index.js'
+import { encodeRecord, FrameBuilder, fromText } from '../../../src/chain/index.js'
 import { headerTerm, keyTerm, matches, RecordTerms } from '../../../src/chain/records/selector.js'
 import {
   candidatesOf,
@@ -9,7 +9,7 @@ import {
   STILL_SEARCHING
 } from '../../../src/features/tables/node/keys/candidates.js'
 import { indexedNamesOf, indexPairsOf, pureIndexPairsOf } from '../../../src/features/tables/node/keys/index-pairs.js'
-import { ANY_HASH } from '../../../src/storage/segments/key-files.js'
+import { ANY_HASH, hashAt, indexHashOf, PAIR_WORDS, pairOf } from '../../../src/storage/segments/key-pairs.js'
 import type { Frame, StreamRecord } from '../../../src/chain/index.js'
 
 const SEGMENT = { baseHeight: 0, settings: { name: 'shop' } }
@@ -54,12 +54,13 @@ describe('the pairs of a key index', () => {
   })
 
   it('have one reserved hash for more than 8 headers, unless the record has 16 bytes for each', () => {
-    const ofHeader = hashOfKey(fromText('\x03tag\x02a')) >>> 0
+    const ofHeader = indexHashOf(keyTerm(fromText('\x03tag\x02a')).digest)
     for (const pairsOf of [indexPairsOf, pureIndexPairsOf]) {
       const hashesOf = (count: number, recordBytes: number): number[] => {
         const headers = Array.from({ length: count }, () => ({ name: 'tag', value: fromText('a') }))
         const value = new Uint8Array(recordBytes - encodeRecord({ headers }).length)
-        return [...pairsOf([frameOf([{ headers, value }])], SEGMENT, NAMES)].filter((_, at) => at % 2 === 0)
+        const pairs = pairsOf([frameOf([{ headers, value }])], SEGMENT, NAMES)
+        return Array.from({ length: pairs.length / PAIR_WORDS }, (_, index) => hashAt(pairs, PAIR_WORDS * index))
       }
       expect([hashesOf(8, 60), hashesOf(9, 143), hashesOf(9, 144)])
         .to.deep.equal([Array(8).fill(ofHeader), [ANY_HASH], Array(9).fill(ofHeader)])
@@ -82,7 +83,7 @@ describe('the pairs of a key index', () => {
   })
 
   it('let the caller pause during a long intersection without results', () => {
-    const alternating = Uint32Array.from({ length: 2_400 }, (_, at) => at % 2 === 0 ? 1 + at / 2 % 2 : at >> 1)
+    const alternating = Uint32Array.from(Array.from({ length: 1_200 }, (_, at) => pairOf(1 + at % 2, at)).flat())
     const both = { clauses: [[1, 2]], hashes: [1, 2], hasHeaders: true }
 
     expect([...candidatesOf(both, seekInBuckets(() => alternating), { from: 0, to: 1_200, newestFirst: false })])

@@ -11,12 +11,12 @@ import {
   checkRecord,
   encodedHeadersOf,
   fromText,
-  hashOfKey,
   keyOfRecord,
   kindOf,
   Survivor
 } from '../../../../chain/index.js'
-import { ANY_HASH } from '../../../../storage/segments/key-files.js'
+import { sha256Hex } from '../../../../chain/platform/sha256.js'
+import { ANY_HASH, indexHashOf, PAIR_WORDS, pairOf } from '../../../../storage/segments/key-pairs.js'
 import type { Descriptor, Frame, Settings } from '../../../../chain/index.js'
 
 /**
@@ -68,7 +68,7 @@ export function indexPairsOf (frames: readonly Frame[], segment: IndexedSegment,
   }
   const pairsMaxOf = ({ count, length }: Frame): number =>
     indexed.names.length === 0 ? count : count * (1 + HEADERS_MIN) + Math.floor(length / BYTES_PER_HEADER)
-  const words = new Uint32Array(2 * frames.reduce((sum, frame) => sum + pairsMaxOf(frame), 0))
+  const words = new Uint32Array(PAIR_WORDS * frames.reduce((sum, frame) => sum + pairsMaxOf(frame), 0))
   let used = 0
   for (const { bytes, height } of frames.filter(({ kind }) => kind === BlockKind.data)) {
     const written = nativeTerms.pairs(bytes, indexed.bytes, height - segment.baseHeight, words.subarray(used))
@@ -92,7 +92,7 @@ export function pureIndexPairsOf (
     for (const cursor = new BlockCursor(frame); cursor.next();) {
       const record = indexedRecordAt(cursor, settings)
       if (record != null) {
-        hashesOfRecord(record, names).forEach(hash => words.push(hash, cursor.height - baseHeight))
+        hashesOfRecord(record, names).forEach(hash => words.push(...pairOf(hash, cursor.height - baseHeight)))
       }
     }
   }
@@ -122,9 +122,9 @@ export function indexedRecordAt (cursor: BlockCursor, { name }: Pick<Settings, '
 
 function hashesOfRecord (record: Uint8Array, names: readonly string[]): number[] {
   const key = keyOfRecord(record)
-  const ofKey = key == null ? [] : [hashOfKey(key)]
+  const ofKey = key == null ? [] : [indexHashOf(sha256Hex(key))]
   const headers = names.length === 0 ? [] : encodedHeadersOf(record, names)
   const isTooMany = headers.length > Math.max(HEADERS_MIN, record.length / BYTES_PER_HEADER)
 
-  return ofKey.concat(isTooMany ? [ANY_HASH] : headers.map(header => hashOfKey(header)))
+  return ofKey.concat(isTooMany ? [ANY_HASH] : headers.map(header => indexHashOf(sha256Hex(header))))
 }

@@ -22,7 +22,7 @@ const LEAVING = 4
 /** A stream with n copies moves from the first n of these nodes to the first n of `AFTER`. */
 const BEFORE = [SOURCE, 2, 1]
 const AFTER = [LEAVING, 0, 1]
-/** A step is a message, a timer or a disk operation. The source takes about 20 to move a stream with one copy. */
+/** A step is a message, a timer or a disk operation. The source takes about 35 to move a stream with one copy. */
 const STEPS_MAX = 60
 /** how long a write may take while a node is frozen, in ms */
 const WRITE_MS = 2_000
@@ -37,6 +37,8 @@ const plan = fc.record({
   wakes: fc.constantFrom('before the removal', 'before the removal', 'before the drain', 'before the count', 'last'),
   /** whether the source reads nothing in the catalog after the order to move */
   isSourceBehind: fc.boolean(),
+  /** whether the source's votes for its seal only arrive when the frozen node wakes up */
+  areVotesLate: fc.boolean(),
   force: fc.boolean()
 })
 
@@ -125,7 +127,19 @@ class Run {
   /** Counts the node's steps from the first message of the move, which is a reservation, and then freezes the node. */
   #freezeLater (): void {
     const { process } = this.#cluster.world.machines[this.#plan.frozen]!.life!
-    const { peers } = this.#runtimeOf(SOURCE)
+    const { peers, sealVoter } = this.#runtimeOf(SOURCE)
+    const collectVotes = sealVoter.collect.bind(sealVoter)
+    let deliverVotes = (): void => {}
+    const delivered = new Promise<void>(resolve => {
+      deliverVotes = resolve
+    })
+    sealVoter.collect = async (...args) => {
+      const votes = await collectVotes(...args)
+      if (this.#plan.areVotesLate) {
+        await delivered
+      }
+      return votes
+    }
     const reserve = peers.reserve.bind(peers)
     const run = process.run.bind(process)
     let left = this.#plan.steps
@@ -143,6 +157,7 @@ class Run {
       peers.reserve = reserve
       process.run = run
       process.goOn()
+      deliverVotes()
     }
   }
 
@@ -256,6 +271,8 @@ async function play (plan: Plan, bug?: Bug): ReturnType<Run['play']> {
 }
 
 describe('the removal of a node while a stream moves there, and any node freezes', () => {
+  const timely = { isSourceBehind: false, areVotesLate: false }
+
   it('loses no acknowledged record, and leaves every stream writable', async () => {
     const outcomes = new Set<boolean>()
     const property = fc.asyncProperty(plan, async one => {
@@ -263,17 +280,17 @@ describe('the removal of a node while a stream moves there, and any node freezes
       outcomes.add(isRemoved)
       expect(harm).to.deep.equal([])
     })
-    const calm = { copies: 3, frozen: 0, steps: 0, wakes: 'before the drain', isSourceBehind: false } as const
-    await fc.assert(property, { numRuns: RUNS, examples: [[{ ...calm, force: false }]], endOnFailure: true })
+    const calm = { copies: 3, frozen: 0, steps: 0, wakes: 'before the drain' } as const
+    await fc.assert(property, { numRuns: RUNS, examples: [[{ ...calm, ...timely, force: false }]], endOnFailure: true })
 
     expect([...outcomes], 'whether the node was removed').to.include(true)
   })
 
-  const base = { copies: 1, steps: 0, wakes: 'before the removal', isSourceBehind: false, force: false } as const
+  const base = { copies: 1, steps: 0, wakes: 'before the removal', ...timely, force: false } as const
   const traps: Array<[Bug, Plan]> = [
     ['no drain', { ...base, frozen: LEAVING, copies: 2, force: true }],
-    ['no unknown ends', { ...base, frozen: SOURCE, steps: 14 }],
-    ['no barrier', { ...base, frozen: LEAVING, isSourceBehind: true }]
+    ['no unknown ends', { ...base, frozen: SOURCE, steps: 30 }],
+    ['no barrier', { ...base, frozen: LEAVING, steps: -1, isSourceBehind: true, areVotesLate: true }]
   ]
   for (const [bug, trap] of traps) {
     it(`does harm with the deliberate bug "${bug}", and none without it`, async () => {
@@ -283,4 +300,70 @@ describe('the removal of a node while a stream moves there, and any node freezes
       expect((await play(trap)).harm).to.deep.equal([])
     })
   }
+})
+
+describe('the removal of a node to which a stream with one copy is assigned', () => {
+  let cluster: VirtualCluster
+  let client: Client
+  let orders: Stream
+
+  const peerOf = (index: number): string => cluster.file.nodes[index]!.peerId
+  const runtimeOf = (index: number): NodeRuntime => cluster.world.machines[index]!.life!.core!.runtime
+  const isOn = (index: number): boolean =>
+    isPlacedOn(runtimeOf(index).heads.of(orders.id)!.descriptor.shards, [peerOf(index)])
+
+  async function assign (index: number): Promise<void> {
+    await client.admin[2].command({ shardsAssigned: { streamId: idToHash(orders.id), peers: [peerOf(index)] } })
+  }
+
+  beforeEach(async () => {
+    cluster = await VirtualCluster.start(NODES, { gossipLoss: 1 })
+    client = await cluster.operator()
+    await client.cluster.drain(peerOf(LEAVING))
+    orders = await client.createStream('orders', { content: 'bytes', replication: 1 })
+    await client.cluster.resume(peerOf(LEAVING))
+    await assign(SOURCE)
+    await eventually('the stream is placed', () => isOn(SOURCE))
+    await orders.append('one')
+  })
+  afterEach(async () => {
+    await cluster.stop()
+  })
+
+  it('succeeds with force if the node is dead, and another node has the sealed segments', async () => {
+    await orders.alter({ erasable: !orders.settings.erasable })
+    cluster.killNode(LEAVING)
+    await cluster.sleep(15_000)
+    await assign(LEAVING)
+    await cluster.sleep(1_000)
+    await client.cluster.remove(peerOf(LEAVING), { force: true })
+
+    expect((await orders.poll()).map(record => record.text())).to.deep.equal(['one'])
+  })
+
+  it("is not undermined by a node that gets the stream after the count, and hasn't read the drain", async () => {
+    const behind = 2
+    const { catalog } = runtimeOf(behind)
+    await cluster.sleep(4_000)
+    // This node believes that the stream is assigned to the leaving node, and reads nothing further.
+    const assignedTo = catalog.assignedTo.bind(catalog)
+    catalog.assignedTo = stream => stream === orders.id ? [peerOf(LEAVING)] : assignedTo(stream)
+    const tell = catalog.tell.bind(catalog)
+    catalog.tell = message => {
+      if (message.type !== 'block') {
+        tell(message)
+      }
+    }
+    await client.cluster.drain(peerOf(LEAVING))
+    await assign(behind)
+    await eventually('the stream has moved', () => runtimeOf(behind).shards.ownersOf(orders.id).length > 0)
+    await cluster.sleep(2 * MOVE_MS)
+    await orders.alter({ erasable: !orders.settings.erasable }).catch(ignoreRefusal)
+    await cluster.sleep(MOVE_MS)
+
+    expect(runtimeOf(LEAVING).segments.newest(orders.id)?.shards.map(({ peerId }) => peerId) ?? [])
+      .not.to.include(peerOf(LEAVING))
+    expect(runtimeOf(behind).segments.newest(orders.id)!.shards.map(({ peerId }) => peerId))
+      .to.deep.equal([peerOf(behind)])
+  })
 })

@@ -83,12 +83,10 @@ export class SealVoter {
     if (shard == null) {
       throw new BusyError(`This node has no open shard of segment ${segment}`)
     }
-    // Before it refuses, the voter catches up with the catalog and checks again. For a change of the recovery keys it
-    // always catches up, because an outdated catalog could approve keys that were withdrawn since.
-    if (
-      changesOf(shard, seal).includes('recoveryKeys') ||
-      whyNotChange(shard, seal, await this.#view(shard, seal)) != null
-    ) {
+    // Before it refuses, the voter catches up with the catalog and checks again. For some changes it always catches up,
+    // because an outdated catalog could approve withdrawn recovery keys, or a node that is being removed.
+    const needsCurrentCatalog = changesOf(shard, seal).includes('recoveryKeys') || addsCell(shard, seal)
+    if (needsCurrentCatalog || whyNotChange(shard, seal, await this.#view(shard, seal)) != null) {
       await this.#catchUp()
       const refusal = whyNotChange(shard, seal, await this.#view(shard, seal))
       if (refusal != null) {
@@ -170,6 +168,11 @@ export class SealVoter {
       await withTimeout(clock, COLLECT_MS, undefined, async signal => await sealHistory.segment(stream, number, signal))
     )
   }
+}
+
+/** Returns true if a seal gives a shard to a cell that has none of the sealed segment. */
+function addsCell ({ descriptor: { shards } }: VotingShard, { successor }: Seal): boolean {
+  return successor?.shards.some(({ peerId }) => shards.every(present => present.peerId !== peerId)) === true
 }
 
 /** Returns true for a refusal that is permanent, so that asking again is useless. */

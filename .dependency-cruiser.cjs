@@ -29,7 +29,7 @@ const layers = folders.flatMap((tier, index) => tier.map(folder => {
 /** The folders of `src/features/`, with the other features that each may import besides the core. */
 const FEATURES = {
   archive: [],
-  backup: ['archive', 'pipelines', 'tables', 'transactions'],
+  backup: ['archive', 'tables', 'transactions'],
   publish: ['archive'],
   tables: [],
   ids: [],

@@ -85,7 +85,7 @@ async function checkSums (home: string): Promise<void> {
     const cluster = await LocalCluster.restore(folder, 1, { keyFile, archive: own })
     try {
       const client = await cluster.operator()
-      const { skipped } = await restore(client, folder, { archive: own })
+      const { skipped } = await restore(client, folder, { archive: own, acceptLoss: true })
       const bank = await Bank.open(client)
       const restored = await bank.audit()
       await bank.whileBooking(async () => {}, PATIENCE_MS)

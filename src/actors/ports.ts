@@ -42,8 +42,8 @@ export interface ShardCatalog {
   firstSegmentOf(stream: StreamId): DescribedSegment | undefined
   /** returns the error for a removed stream; undefined for any other */
   whyGone(stream: StreamId): Error | undefined
-  /** returns true if the stream is older than the cluster's last restore, and has had no recovery since */
-  predatesRestore(stream: StreamId): boolean
+  /** returns true if the stream is only in a backup, and waits for its restore */
+  awaitsRestore(stream: StreamId): boolean
   /** returns the height at which a node was removed from the cluster; undefined if it wasn't */
   removedAt(peer: string): Height | undefined
   /** returns true for a purged stream, whose shards must not be opened again */

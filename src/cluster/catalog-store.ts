@@ -176,8 +176,6 @@ export class CatalogStore {
 export interface ReplayObserver {
   /** the height at which the replay ends, even within a frame @default the end of the catalog */
   readonly until?: Height
-  /** is called with each command before the command is checked */
-  before?(command: CatalogCommand): void
   /** is called with each valid command after the command was applied */
   applied?(command: CatalogCommand): void
 }
@@ -195,9 +193,6 @@ export async function applyFrame (
     if (height >= state.end && height < (observer?.until ?? Infinity)) {
       const read = await commandOf(Uint8Array.from(data), state, verify)
       const command = read instanceof InvalidDescriptorError ? undefined : read
-      if (command != null) {
-        observer?.before?.(command)
-      }
       if (applyBlock(state, { height, timestamp: frame.timestamp, command }) == null && command != null) {
         observer?.applied?.(command)
       }

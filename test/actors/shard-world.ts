@@ -429,7 +429,7 @@ export class ShardWorld {
         partitionsOf: () => [],
         archivedBelow: () => 0,
         listsOf: () => undefined,
-        predatesRestore: () => false,
+        awaitsRestore: () => false,
         removedAt: () => undefined
       },
       members: {

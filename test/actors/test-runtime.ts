@@ -34,7 +34,7 @@ export class TestRuntime extends ShardRuntime {
         return genesisBytes && firstSegment(genesisBytes)
       },
       whyGone: () => undefined,
-      predatesRestore: () => false,
+      awaitsRestore: () => false,
       isPurged: () => false,
       removedAt: () => undefined,
       isBeforeReturn: () => false,

@@ -21,6 +21,7 @@ import {
   streamGenesis,
   streamNamed
 } from './commands.js'
+import { RUN } from './recorded-run.js'
 import type { CatalogChange, CatalogCommand, SegmentId, StreamId } from '../../src/chain/index.js'
 import type { CatalogState } from '../../src/cluster/state/catalog-state.js'
 
@@ -122,7 +123,7 @@ describe("the catalog's state of the archive", () => {
       archived(NODE, [a, 5], [b, 5]),
       signed(OPERATOR, { streamRemoved: { streamId: idToHash(a), graceMs: 0 } }),
       signed(NODE, { streamPurged: { streamId: idToHash(a) } }),
-      signed(OPERATOR, { streamReturned: { genesis: streamGenesis(OPERATOR, 'a') } })
+      signed(OPERATOR, { streamReturned: { run: RUN, genesis: streamGenesis(OPERATOR, 'a') } })
     )
     expect(below()).to.deep.equal([undefined, 5])
 

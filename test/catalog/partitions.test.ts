@@ -27,6 +27,7 @@ import {
   streamGenesis,
   streamNamed
 } from './commands.js'
+import { RUN } from './recorded-run.js'
 import type { CatalogCommand, StreamId } from '../../src/chain/index.js'
 import type { CatalogState } from '../../src/cluster/state/catalog-state.js'
 
@@ -99,16 +100,13 @@ describe('partitions in the catalog', () => {
       .to.deep.equal([refusal, 'ok', refusal, 'ok'])
   })
 
-  it('return in their order for an operator, although they were never named', () => {
+  it("don't return if they were never named", () => {
     apply(state, entry(2, [0, 1]))
-    const returned = (author: string, partition: number): CatalogCommand =>
-      signed(author, { streamReturned: { genesis: entry(4, [partition]).change.streamsNamed!.geneses[0]! } })
-    const stranger = signed(OPERATOR, { streamReturned: { genesis: streamGenesis(ALICE, 'b') } })
+    const genesis = entry(4, [2]).change.streamsNamed!.geneses[0]!
+    const [refusal] = apply(state, signed(OPERATOR, { streamReturned: { run: RUN, genesis } }))
 
-    expect(apply(state, returned(ALICE, 2), returned(OPERATOR, 3), stranger).map(err => err?.name))
-      .to.deep.equal(['NotAllowedError', 'InvalidArgumentError', 'InvalidArgumentError'])
-    expect([results(returned(OPERATOR, 2)), count()]).to.deep.equal([['ok'], 2])
-    expect([results(returned(OPERATOR, 3)), count()]).to.deep.equal([['ok'], 4])
+    expect(refusal?.message).to.include('is not among the purged streams')
+    expect(count()).to.equal(2)
   })
 
   it('count once all of them exist, also after a snapshot', () => {

@@ -94,14 +94,16 @@ export class LocalCluster extends Cluster<Node> {
   static async restore (
     backup: string,
     count: number,
-    { keyFile, ...options }: LocalOptions & { readonly keyFile?: string } = {}
+    { keyFile, run, ...options }: LocalOptions & { readonly keyFile?: string, readonly run?: number } = {}
   ): Promise<LocalCluster> {
     const dir = await mkdtemp(join(tmpdir(), 'catenary-cluster-'))
     const recoveryKey = keyFile == null ? 'new' : signerOf(await loadKey(keyFile))
-    await restoreCluster(dir, { backup, nodes: count, zone: options.zone, recoveryKey }).catch(async (err: unknown) => {
-      await rm(dir, { recursive: true })
-      throw err
-    })
+    await restoreCluster(dir, { backup, run, nodes: count, zone: options.zone, recoveryKey }).catch(
+      async (err: unknown) => {
+        await rm(dir, { recursive: true })
+        throw err
+      }
+    )
     if (keyFile != null) {
       await copyFile(keyFile, join(dir, OPERATOR_KEY_FILE))
     }

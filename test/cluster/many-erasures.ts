@@ -205,9 +205,9 @@ export class ManyErasures {
   async #restore (): Promise<void> {
     await this.#long(backup(this.#client, BACKUP))
     expect([...this.#store.objects].filter(([, { data }]) => Buffer.from(data).includes(SECRET))).to.deep.equal([])
-    this.#cluster = await this.#long(this.#cluster.replace(this.#store))
+    this.#cluster = await this.#long(this.#cluster.replace(this.#store, { run: 1 }))
     this.#client = await this.#cluster.operator()
-    expect((await this.#long(restore(this.#client, BACKUP, { run: 1 }))).skipped).to.deep.equal([])
+    expect((await this.#long(restore(this.#client, BACKUP))).skipped).to.deep.equal([])
     await this.#check('after a restore of the run from before the erasures')
 
     const people = await this.#open('people')

@@ -12,6 +12,7 @@ import type { SimProcess } from '../simulation/node/sim-process.js'
 
 export interface RestoringDisks {
   readonly backup: ObjectStore
+  readonly run?: number | undefined
   readonly recoveryKey: Signer
   readonly nodes: readonly ClusterNode[]
   /** the empty disk of each node */
@@ -22,7 +23,7 @@ export interface RestoringDisks {
 
 /** Stores a backup's catalog on the disks of new nodes, and returns the description of their cluster. */
 export async function restoreDisks (
-  { backup, recoveryKey, nodes, disks, clock }: RestoringDisks
+  { backup, run, recoveryKey, nodes, disks, clock }: RestoringDisks
 ): Promise<ClusterFile> {
   const { signal } = new AbortController()
   const openStorage = async (index: number): Promise<DiskStorage> => {
@@ -32,7 +33,7 @@ export async function restoreDisks (
 
     return await DiskStorage.open({ folder: `node ${index}`, disk, values }, { clock })
   }
-  const catalog = await readCatalogToRestore(await BackupFolder.open(backup), signal)
+  const catalog = await readCatalogToRestore(await BackupFolder.open(backup), run, signal)
   const { cluster } = await continueCatalog(catalog, {
     nodes,
     openStorage,

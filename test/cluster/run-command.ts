@@ -17,7 +17,7 @@ export class Sink extends Writable {
 }
 
 export interface CommandOptions extends Partial<Terminal> {
-  readonly input?: string
+  readonly input?: string | Uint8Array
   /** returns the client that the command uses and closes @default the operator's */
   readonly connect?: () => Promise<Client>
 }

@@ -58,6 +58,11 @@ export type VirtualNodeOptions = Partial<
   >
 >
 
+export interface SuccessorOptions extends VirtualOptions {
+  /** the run of the backup for which the streams wait @default as for `cluster init --restore` */
+  readonly run?: number
+}
+
 export interface VirtualOptions extends Omit<VirtualNodeOptions, 'roomBytes'> {
   /** the number of cells of node `index` @default 1 */
   readonly cells?: (index: number) => number
@@ -187,7 +192,7 @@ export class VirtualCluster extends Cluster<Node> {
    * Kills all nodes, and starts as many new ones with the catalog of a backup. The new cluster has the same operator
    * and the same bucket.
    */
-  async replace (backup: ObjectStore, options: VirtualOptions = {}): Promise<VirtualCluster> {
+  async replace (backup: ObjectStore, options: SuccessorOptions = {}): Promise<VirtualCluster> {
     return await this.successor(backup, options, async () => {
       this.file.nodes.forEach((_, index) => this.killNode(index))
       await this.stop()
@@ -197,7 +202,7 @@ export class VirtualCluster extends Cluster<Node> {
   /** Like `replace`, but this cluster keeps running on its own network, unless `before` stops it. */
   async successor (
     backup: ObjectStore,
-    options: VirtualOptions = {},
+    { run, ...options }: SuccessorOptions = {},
     before?: () => Promise<void>
   ): Promise<VirtualCluster> {
     const time = VirtualTime.use()
@@ -210,7 +215,8 @@ export class VirtualCluster extends Cluster<Node> {
       await before?.()
       const disks = world.machines.map(({ disk }) => disk)
       const recoveryKey = signerOf(this.operatorKey)
-      file = await restoreDisks({ backup, recoveryKey, nodes: world.cluster.nodes, disks, clock: time.clock })
+      const { nodes } = world.cluster
+      file = await restoreDisks({ backup, run, recoveryKey, nodes, disks, clock: time.clock })
     } catch (err) {
       await time.release()
       throw err

@@ -10,6 +10,8 @@ const OPERATIONS = [
   'console',
   'troubleshooting',
   'backup',
+  'standby',
+  'drills',
   'disaster-recovery'
 ]
 const PAGES = [
@@ -30,7 +32,7 @@ function commandsOf (page: string): string[] {
   return blocks.map(block => block.replaceAll(/ *\\\n */g, ' ')).flatMap(
     block => [
       ...block.matchAll(
-        /(?:^|[ $|])(?:npx )?catenary ((?:node|cluster|restore|stream|append|read|follow|fetch|status|scrub|verify-proof|testnet|top|bench|group|prove|publish|completion)\b.*)$/gm
+        /(?:^|[ $|])(?:npx )?catenary ((?:node|cluster|backup|restore|stream|append|read|follow|fetch|status|scrub|verify-proof|testnet|top|bench|group|prove|publish|completion)\b.*)$/gm
       )
     ]
   )

@@ -51,8 +51,8 @@ describe('an ordered group whose position skips a fence', () => {
     )
   }
 
-  /** Backs the cluster up, and restores it on a new node. With `afterBackup`, the restore also uses the archive. */
-  async function replaceCluster (afterBackup?: () => Promise<void>): Promise<void> {
+  /** Backs the cluster up, and restores it on a new node. With `afterBackup`, the catalog is newer than the run. */
+  async function replaceCluster (afterBackup?: () => Promise<unknown>): Promise<void> {
     cluster = await restoredCluster(cluster, { hasArchive: true }, afterBackup)
     client = await cluster.operator()
     orders = await client.openStream('orders')
@@ -90,18 +90,8 @@ describe('an ordered group whose position skips a fence', () => {
   })
 
   it('waits if the restore itself raises the number of partitions', async () => {
-    await client.cluster.archive.enable()
     await createBeyondFence()
-    await replaceCluster(async () => {
-      await orders.alter({ partitions: 4 })
-      await append(3, 'archived')
-      await client.cluster.archive.flush()
-      // The archive knows of the fourth partition, but lacks the fence of the third.
-      const { memory } = cluster.world.bucket
-      for await (const { key } of memory.list(`streams/${orders.partitions[ADDED]!.id}/`)) {
-        await memory.remove(key)
-      }
-    })
+    await replaceCluster(async () => await orders.alter({ partitions: 4 }))
     await append(ADDED, 'new')
 
     await expectWaiting(ADDED)

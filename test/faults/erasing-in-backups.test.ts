@@ -24,9 +24,10 @@ describe('an erasure by header in a backup', () => {
   }
 
   async function restoreRun (run: number): Promise<void> {
-    cluster = await cluster.replace(store)
+    cluster = await cluster.replace(store, { run })
     client = await cluster.operator()
-    await restore(client, BACKUP, { run })
+    await restore(client, BACKUP)
+    await backup(client, BACKUP) // The restore makes no backup if that would cut off a newer run.
     shop = await client.openStream('shop')
   }
 

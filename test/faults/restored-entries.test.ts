@@ -6,9 +6,10 @@ import { partOf } from '../../src/cluster/state/catalog-state.js'
 import { recordOf, streams } from '../../src/cluster/state/streams.js'
 import { currentCatalog } from '../../src/features/backup/sources/catalog-replay.js'
 import { backup, restore } from '../../src/features/backup/index.js'
-import { eventually, failureOf } from '../cluster/eventually.js'
+import { eventually } from '../cluster/eventually.js'
 import { mountStore } from '../cluster/memory-directory.js'
 import { VirtualCluster } from '../cluster/virtual-cluster.js'
+import { runCommand } from '../cluster/run-command.js'
 import type { Client, Stream } from '../../src/api/surface.js'
 import type { StreamRecord } from '../../src/chain/pb/catalog.pb.js'
 
@@ -65,10 +66,10 @@ describe('a stream that is restored alone', () => {
     await cluster.stop()
   })
 
-  it('has its configs, deleted records, assignment, quota and options for the archive as at its removal', async () => {
-    await deleteBelow(2)
+  it('has its configs, deleted records, assignment, quota and options for the archive as in its run', async () => {
     const before = await recordNamed('orders')
-    expect(before).to.include({ kafkaStart: 2, quotaBytes: 2 ** 30 })
+    expect(before).to.include({ kafkaStart: 1, quotaBytes: 2 ** 30 })
+    await deleteBelow(2)
     await purge()
     await restore(client, BACKUP, { streams: ['orders'] })
 
@@ -78,32 +79,19 @@ describe('a stream that is restored alone', () => {
     )
   })
 
-  it('has its lists and the grants of its admins, except for those that were revoked before or after the purge', async () => {
-    const [listed, granted, early, late, lateListed] = await Promise.all(
-      [1, 2, 3, 4, 5].map(async () => await cluster.connect())
-    )
-    await orders.alter({ readers: [listed!.peerId, early!.peerId, lateListed!.peerId] })
-    for (const { peerId: subject } of [granted!, late!]) {
-      await owner.access.grant({ subject, rights: ['read'], streams: 'orders' })
-    }
+  it('has no permissions, until the operator runs the command that the plan prints', async () => {
+    const [listed, granted] = [await cluster.connect(), await cluster.connect()]
+    await orders.alter({ readers: [listed.peerId] })
+    await owner.access.grant({ subject: granted.peerId, rights: ['read'], streams: 'orders' })
     await backup(client, BACKUP)
-    await client.access.revoke({ subject: early!.peerId, streams: '*' })
     await purge()
-    for (const { peerId: subject } of [late!, lateListed!]) {
-      await client.access.grant({ subject, rights: ['read'], streams: 'others' })
-      await client.access.revoke({ subject, streams: '*' })
-    }
-    await restore(client, BACKUP, { streams: ['orders'] })
+    const { stderr } = await runCommand(cluster, ['restore', BACKUP, '--stream', 'orders'])
+    const mayRead = async (reader: Client): Promise<boolean> =>
+      await reader.openStream('orders').then(async stream => await stream.poll()).then(() => true, () => false)
 
-    const read = async (reader: Client): Promise<number> => (await (await reader.openStream('orders')).poll()).length
-    expect([await read(listed!), await read(granted!)]).to.deep.equal([3, 3])
-    for (const revoked of [early!, late!, lateListed!]) {
-      await failureOf(read(revoked))
-    }
-    // The grant still ends with the stream.
-    orders = await owner.openStream('orders')
-    await purge()
-    await client.createStream('orders', { content: 'bytes' })
-    await failureOf(read(granted!))
+    expect([await mayRead(owner), await mayRead(listed), await mayRead(granted)]).to.deep.equal([false, false, false])
+    const words = /^ +catenary (stream alter .*)$/m.exec(stderr)![1]!.replaceAll("'", '').split(' ')
+    expect(await runCommand(cluster, words)).to.include({ code: 0 })
+    expect([await mayRead(owner), await mayRead(listed), await mayRead(granted)]).to.deep.equal([true, true, false])
   })
 })

@@ -12,8 +12,7 @@ import { backup, listBackupRuns, restore, verifyBackup } from '../../src/feature
 import { CommitPause } from '../../src/features/transactions/node/commit-pause.js'
 import { systemClock } from '../../src/base/clock.js'
 import { InvalidArgumentError, InvalidBackupError, StreamUnavailableError } from '../../src/base/errors.js'
-import { fromText, verifyProof } from '../../src/chain/index.js'
-import { partitionOfKey } from '../../src/chain/records/partitioner.js'
+import { verifyProof } from '../../src/chain/index.js'
 import { OPERATOR_KEY_FILE } from '../../src/transport/keys.js'
 import { verifySignature } from '../../src/transport/signatures.js'
 import { flipBit, segmentFilesOf } from '../features/backup/damage.js'
@@ -39,9 +38,9 @@ describe('a cluster with an archive', () => {
   let keyFile: string
   let cluster: LocalCluster
   let client: Client
-  /** the blocks of each stream at its backup, and those in sealed segments when the cluster was lost */
+  /** the blocks of each stream at its backup, and those that remain after the later erasure */
   let backedUp: Blocks[]
-  let sealed: Blocks[]
+  let kept: Blocks[]
   let locked: Stream
   let erased: Blocks[number]
   const written = new Map<string, number>()
@@ -113,12 +112,7 @@ describe('a cluster with an archive', () => {
     await orders.erase([erased.token], { delayMs: 0 })
     await archived()
     await eventually('it is erased', async () => (await filesWith(archive, erased.text)).length === 0)
-    const { baseHeight } = (await orders.info()).segments.at(-1)!
-    sealed = [
-      await blocksOf('locked'),
-      (await blocksOf('orders')).filter(({ height }) => height < baseHeight),
-      backedUp[2]!
-    ]
+    kept = backedUp.map(blocks => blocks.filter(block => block !== erased))
     await cluster.stopNode(0)
 
     const { code, stderr } = await runCommand(cluster, [
@@ -175,7 +169,7 @@ describe('a cluster with an archive', () => {
     await createMarker(openStore(join(home, 'empty')), { format: 'archive', cluster: cluster.file.cluster })
     const claims = await readdir(join(archive, 'claims'))
     const refusalOf = async (location: string): Promise<string> => {
-      const err = await failureOf(restore(client, folder, { archive: location }))
+      const err = await failureOf(restore(client, folder, { archive: location, acceptLoss: true }))
       expect(err).to.be.instanceOf(InvalidArgumentError)
       return err.message
     }
@@ -189,10 +183,10 @@ describe('a cluster with an archive', () => {
     expect((await client.cluster.archive.status({ inspect: false })).enabled).to.equal(false)
   })
 
-  it('is restored with the segments after its backup, which stay in the archive', async () => {
+  it('is restored as of its backup, and its segments stay in the archive', async () => {
     const objects = (await filesWith(archive, 'record')).sort()
     let plan: RestorePlan | undefined
-    const options = { archive, acceptErased: true }
+    const options = { archive, acceptErased: true, acceptLoss: true }
     let sentBytes = 0
     const stop = new AbortController()
     await failureOf(restore(client, folder, {
@@ -216,25 +210,24 @@ describe('a cluster with an archive', () => {
     })
 
     expect(plan!.streams.map(({ name, archived, erased }) => [name, archived, erased.length]))
-      .to.deep.equal([['locked', 6, 0], ['orders', 7, 1], ['trimmed', 3, 0]])
-    expect(report).to.deep.include({ skipped: [], damage: [], backup: { run: 3 } })
+      .to.deep.equal([['locked', 4, 0], ['orders', 4, 1], ['trimmed', 3, 0]])
+    expect(plan!.leftOut.map(({ name, records }) => [name, records])).to.deep.equal([['locked', 4], ['orders', 5]])
+    expect(report).to.deep.include({ skipped: [], damage: [] })
     expect(report.streams.flatMap(({ missing }) => missing)).to.deep.equal([])
-    expect(await Promise.all(NAMES.map(blocksOf))).to.deep.equal(sealed)
+    expect(await Promise.all(NAMES.map(blocksOf))).to.deep.equal(kept)
     const orders = await open('orders')
-    await verifyProof(await orders.prove(sealed[1]!.at(-1)!.token), verifySignature, { stream: orders.id })
-    expect((await (await open('locked')).info()).locked).to.equal(true)
-    expect(sentBytes, 'three nodes get the one block before the lock').to.be.within(BLOCK_BYTES, 8 * BLOCK_BYTES)
+    await verifyProof(await orders.prove(kept[1]!.at(-1)!.token), verifySignature, { stream: orders.id })
+    expect((await (await open('locked')).info()).locked).to.equal(false)
+    expect(sentBytes, 'no older segment is sent to a node').to.equal(0)
+    await backup(client, folder)
     expect(await filesWith(folder, erased.text), 'the backup has followed the erasure').to.deep.equal([])
 
-    await write('orders', 1)
-    await eventually('the new segments are archived', async () => (await objectsOf('orders')).length === 9)
     expect(await filesWith(archive, 'record')).to.include.members(objects)
-    expect((await client.cluster.archive.status()).problems).to.deep.equal([])
     const { code, stderr } = await runCommand(cluster, ['restore', folder, '--archive', archive, '--yes'])
     expect(code, stderr).to.equal(0)
   })
 
-  it('takes the segments from the backup that the archive lacks, and ends before a damaged last object', async () => {
+  it('takes the segments from the backup that the archive lacks, although later objects are damaged', async () => {
     const [{ id: orders }, { id: trimmed }] = [await open('orders'), await open('trimmed')]
     await cluster.stop()
     await rm(archive, { recursive: true })
@@ -246,10 +239,15 @@ describe('a cluster with an archive', () => {
     cluster = await LocalCluster.restore(join(home, 'old'), 1, { archive })
     client = await cluster.operator()
 
-    const report = await restore(client, join(home, 'old'), { archive, takeOver: true, acceptErased: true })
+    const report = await restore(client, join(home, 'old'), {
+      archive,
+      takeOver: true,
+      acceptErased: true,
+      acceptLoss: true
+    })
     expect(report).to.deep.include({ skipped: [], damage: [] })
-    expect(await blocksOf('trimmed')).to.deep.equal(sealed[2])
-    expect(await blocksOf('orders')).to.deep.equal(sealed[1]!.slice(0, -4))
+    expect(await blocksOf('trimmed')).to.deep.equal(kept[2])
+    expect(await blocksOf('orders')).to.deep.equal(kept[1])
   })
 })
 
@@ -317,7 +315,7 @@ describe('a cluster with transactions, which changes after its backup', () => {
 
     cluster = await LocalCluster.restore(folder, 1, { keyFile, archive })
     client = await cluster.operator()
-    const options = ['--archive', archive, '--accept-torn', 'input', '--accept-erased', '--yes']
+    const options = ['--archive', archive, '--accept-loss', '--accept-erased', '--yes']
     const { code, stderr } = await runCommand(cluster, ['restore', folder, ...options])
     expect(code, stderr).to.equal(0)
     plan = stderr
@@ -330,47 +328,30 @@ describe('a cluster with transactions, which changes after its backup', () => {
 
   it('has each transaction that ran during the backup completely or not at all, with its acknowledgement', async () => {
     const { booked } = restored
-    expect(restored).to.deep.equal({ transfers: 320, booked, debits: booked, credits: booked, wrongBalances: 0 })
+    expect(restored).to.deep.equal({ transfers: 300, booked, debits: booked, credits: booked, wrongBalances: 0 })
     const bank = await Bank.open(client)
     await bank.whileBooking(async () => {})
     expect(await bank.audit()).to.deep.equal({
-      transfers: 320,
-      booked: 320,
-      debits: 320,
-      credits: 320,
+      transfers: 300,
+      booked: 300,
+      debits: 300,
+      credits: 300,
       wrongBalances: 0
     })
   })
 
-  it('continues a stream through the archive up to the first later transaction, unless that is accepted', async () => {
-    expect((await textsOf('mixed')).filter(text => text.includes('transaction'))).to.deep.equal([
-      'before a transaction'
-    ])
-    expect(await textsOf('input')).to.deep.equal(['of a transaction'])
-    expect(plan).to.match(/ {2}mixed: .*cut off \d+ archived blocks, .* --accept-torn mixed/)
-      .and.contain('This can tear transactions, because other streams end at another moment than input.')
-  })
+  it('has nothing from after the backup, and names the partitions and streams that it lacks', async () => {
+    const [grown, former] = [await client.openStream('grown'), await client.openStream('former')]
 
-  it('gets back the partitions that were added, also one without objects, and names the streams that it lacks', async () => {
-    const grown = await client.openStream('grown')
-    const isKept = (key: string): boolean => partitionOfKey(fromText(key), 4) !== 3
-    expect(await textsOf('grown')).to.have.members(keys.filter(isKept))
-    expect(plan).to.contain('add the partition grown/2; add the empty partition grown/3')
-      .and.match(/ {2}later \(\w+\): only the archive has it/)
-
-    await Promise.all(keys.filter(key => !isKept(key)).map(async key => await grown.append({ key, value: key })))
-    expect(await textsOf('grown')).to.have.members(keys)
-  })
-
-  it('restores a table without its key index if it got partitions after the backup', async () => {
-    const { partitions, settings } = await client.openStream('former')
-    expect([partitions.length, settings.keyIndex]).to.deep.equal([2, undefined])
-    expect(await textsOf('former')).to.deep.equal(['of a table'])
+    expect([grown.partitions.length, former.partitions.length]).to.deep.equal([2, 1])
+    expect([await textsOf('mixed'), await textsOf('input'), await textsOf('grown')]).to.deep.equal([[], [], []])
+    expect(plan).to.contain('mixed has 3 later records').and.contain('later has 1 later record')
+      .and.match(/^grown\/2 has \d+ later records/m)
   })
 
   it('returns the recoveries of all partitions for the name of one', async () => {
     const all = await client.recoveriesOf('grown')
-    expect(all).to.have.length(4)
+    expect(all).to.have.length(2)
     expect(await client.recoveriesOf('grown/1')).to.deep.equal(all)
   })
 
@@ -385,7 +366,7 @@ describe('a cluster with transactions, which changes after its backup', () => {
     CommitPause.prototype.decisions = () => ({ load: systemClock.randomHex(16), count: 0, touched: [] })
     const err = await failureOf(backup(client, folder, { keep: 1 }))
     Object.defineProperty(CommitPause.prototype, 'decisions', decisions)
-    expect(err).to.be.instanceOf(InvalidBackupError).with.property('message').that.contains('Run 3 is torn')
+    expect(err).to.be.instanceOf(InvalidBackupError).with.property('message').that.contains('Run 3 is incomplete')
     expect((await listBackupRuns(folder)).map(run => 'torn' in run)).to.deep.equal([false, false, true])
 
     const input = await client.openStream('input')

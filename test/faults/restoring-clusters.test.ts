@@ -35,9 +35,9 @@ describe('a restore of a whole cluster', () => {
   let client: Client
 
   /** Destroys the cluster, and starts new nodes with the catalog of its backup. */
-  async function lose (nodes: number): Promise<void> {
+  async function lose (nodes: number, run?: number): Promise<void> {
     await cluster.stop()
-    cluster = await LocalCluster.restore(folder, nodes, { keyFile: join(home, OPERATOR_KEY_FILE), http: '0' })
+    cluster = await LocalCluster.restore(folder, nodes, { keyFile: join(home, OPERATOR_KEY_FILE), http: '0', run })
     client = await cluster.operator()
   }
 
@@ -129,7 +129,7 @@ describe('a restore of a whole cluster', () => {
     expect(stderr.match(/^  .*|^restored \d+ \w+/gm)).to.deep.equal([
       '  flights: restore 3 partitions',
       `  prices: restore the blocks below height ${before[1]!.end}`,
-      '  trimmed: restore the segments that no node has',
+      `  trimmed: restore the blocks below height ${before[2]!.end}`,
       'restored 3 streams'
     ])
     const after = await listed()
@@ -190,9 +190,9 @@ describe('a restore of a whole cluster', () => {
 
     const streams = await Promise.all(names.map(async name => await client.openStream(name)))
     const recoveries = await Promise.all(streams.map(async stream => (await stream.recoveries()).map(({ id }) => id)))
-    for (const { streams, skipped } of reports) {
-      expect([streams.map(({ recovery }) => [recovery?.id]), skipped]).to.deep.equal([recoveries, []])
-    }
+    expect(recoveries.map(({ length }) => length)).to.deep.equal([1, 1, 1])
+    expect(reports.flatMap(({ skipped }) => skipped)).to.deep.equal([])
+    expect(reports.at(-1)!.streams).to.deep.equal([])
     expect(await Promise.all(streams.map(blocksOf))).to.deep.equal(kept)
   })
 
@@ -247,10 +247,11 @@ describe('a restore of a whole cluster', () => {
 
     const heights = []
     for (const nodes of [3, 1]) {
-      await lose(nodes)
+      await lose(nodes, 1)
       let plan: RestorePlan | undefined
-      const report = await restore(client, folder, { run: 1, onPlan: shown => void (plan = shown) })
-      expect(report).to.deep.include({ skipped: [] }).and.have.nested.property('backup.run')
+      const report = await restore(client, folder, { onPlan: shown => void (plan = shown) })
+      expect(report).to.deep.include({ skipped: [] }).and.have.nested.property('backup.omitted')
+      await backup(client, folder)
       expect(plan!.streams.map(({ name, run }) => [name, run])).to.deep.equal([['orders', 1], ['younger', undefined]])
       const restored = await client.openStream('orders')
       expect([await blocksOf(restored), await blocksOf(await client.openStream('younger'))]).to.deep.equal([kept, []])

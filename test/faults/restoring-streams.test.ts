@@ -22,6 +22,7 @@ import { flipBit, segmentFilesOf } from '../features/backup/damage.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { VirtualCluster } from '../cluster/virtual-cluster.js'
 import { runCommand } from '../cluster/run-command.js'
+import { RUN } from '../catalog/recorded-run.js'
 import type { RestorePlan } from '../../src/features/backup/index.js'
 import type { Client, Stream, StreamSettings } from '../../src/api/surface.js'
 
@@ -74,7 +75,7 @@ describe('a restore in a living cluster', () => {
     await cluster.stop()
   })
 
-  it('brings back a purged stream with its group, pipeline, lists and later erasures', async () => {
+  it('brings back a purged stream with its group, pipeline and later erasures', async () => {
     const reader = await cluster.connect()
     const source = await create('source', 2)
     const orders = await create('orders', 25, { readers: [reader.peerId] })
@@ -103,6 +104,7 @@ describe('a restore in a living cluster', () => {
     expect(await filesWith(folder, 'orders 12 ')).to.deep.equal([])
     const proof = await restored.prove(kept.at(-1)![2])
     expect(await verifyProof(proof, verifySignature, { stream: orders.id })).to.include({ stream: orders.id })
+    await restored.alter({ readers: [reader.peerId] })
     expect(await blocksOf(await reader.openStream('orders'))).to.have.length(kept.length - 1)
     expect(await failureOf(orders.append('new'))).to.be.instanceOf(LostBlocksError)
     expect((await restored.append('new')).height).to.equal(recovery!.resumeAt)
@@ -192,7 +194,7 @@ describe('a restore in a living cluster', () => {
     const second = await restore(client, folder, { streams: ['partly'] })
 
     expect([first, second].map(({ streams, skipped }) => [streams.map(({ name }) => name), skipped.length]))
-      .to.deep.equal([[['partly'], 1], [['partly', 'partly/groups/audit'], 0]])
+      .to.deep.equal([[['partly'], 1], [['partly/groups/audit'], 0]])
     expect(second.backup).to.deep.equal({ run: 2 })
   })
 
@@ -219,20 +221,20 @@ describe('a restore in a living cluster', () => {
       keyFile: join(cluster.dir, OPERATOR_KEY_FILE),
       clock: Object.assign(Object.create(systemClock), { nowMicros: () => systemClock.nowMicros() + 7_200_000_000 })
     })
-    const trimmed = async (client: Client, keepAll: boolean): Promise<number | undefined> => {
+    const trimmed = async (client: Client, retention: boolean): Promise<number | undefined> => {
       let shown: RestorePlan | undefined
       const onPlan = (plan: RestorePlan): void => {
         shown = plan
         throw new Error('not confirmed')
       }
-      expect((await failureOf(restore(client, folder, { streams: ['brief'], keepAll, onPlan }))).message)
+      expect((await failureOf(restore(client, folder, { streams: ['brief'], retention, onPlan }))).message)
         .to.equal('not confirmed')
       return shown?.streams[0]!.trimmedBytes
     }
 
-    expect([await trimmed(client, false), await trimmed(later, true)]).to.deep.equal([0, 0])
-    expect(await trimmed(later, false), 'all segments but the last').to.be.within(20 * 6_000, 24 * 6_000)
-    await restore(client, folder, { streams: ['brief'], keepAll: true })
+    expect([await trimmed(client, true), await trimmed(later, false)]).to.deep.equal([0, 0])
+    expect(await trimmed(later, true), 'all segments but the last').to.be.within(20 * 6_000, 24 * 6_000)
+    await restore(client, folder, { streams: ['brief'], retention: false })
     const restored = await client.openStream('brief')
     expect((await restored.info()).settings.retention).to.equal(undefined)
     expect(await blocksOf(restored)).to.deep.equal(kept)
@@ -291,11 +293,7 @@ describe('a restore in a living cluster', () => {
   it('removes a stream that no node has, because its restore did not complete', async () => {
     const ghost = await create('ghost', 1)
     await purge(ghost)
-    await client.recoverer.bringBack(
-      { stream: ghost.id, genesisBytes: ghost.genesis! },
-      undefined,
-      new AbortController().signal
-    )
+    await client.recoverer.bringBack({ genesis: ghost.genesis!, run: RUN }, new AbortController().signal)
 
     const { code, stderr } = await runCommand(cluster, ['stream', 'remove', 'ghost', '--grace', '0'], {
       connect: async () =>
@@ -334,7 +332,7 @@ describe('a restore in a living cluster', () => {
     const names = ['healthy', 'taken', 'removed'].flatMap(name => ['--stream', name])
     const { code, stderr } = await runCommand(cluster, ['restore', folder, ...names])
     expect(code).to.equal(1)
-    expect(stderr).to.match(/healthy was skipped: it has a majority/)
+    expect(stderr).to.match(/healthy was skipped: it is intact, .* catenary read healthy --archive \S+ --run 1/)
       .and.match(/taken was skipped: another stream has its name.* catenary stream remove taken/)
       .and.include(
         `removed was skipped: it is removed, and not yet purged. Undo that: catenary stream undelete ${removed.id}`

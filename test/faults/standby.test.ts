@@ -413,18 +413,17 @@ describe('a standby', () => {
       }
     })
 
-    it('is not promoted by accident from a run that is newer than the new nodes', async () => {
-      await follow()
-      await standby.finish()
+    it('is promoted from the recorded run, although the former nodes have added a newer one', async () => {
+      const { run } = await backup(client, BACKUP)
       const west = await cluster.successor(store)
       try {
         await client.createStream('late', { content: 'bytes' })
         await follow()
-        const { run } = await standby.finish()
-        const operator = await west.operator()
+        await standby.finish()
+        const report = await restore(await west.operator(), BACKUP)
 
-        expect((await failureOf(restore(operator, BACKUP))).message).to.contain(`run ${run} was made of the former`)
-        expect((await restore(operator, BACKUP, { run })).streams.map(({ name }) => name)).to.deep.equal(['orders'])
+        expect(report.streams.map(({ name }) => name)).to.deep.equal(['orders'])
+        expect(report).to.deep.include({ run }).and.have.nested.property('backup.omitted')
       } finally {
         await west.stop()
       }
@@ -502,7 +501,9 @@ describe('a standby', () => {
       ])
       const { streams, skipped } = await restore(client, BACKUP)
       expect(skipped).to.deep.equal([])
-      expect(streams.filter(({ recovery }) => recovery != null)).to.have.length(71)
+      expect(streams.filter(({ recovery }) => recovery != null)).to.have.length(
+        71 - plans[0]!.length - plans[1]!.length
+      )
       expect(await (await Bank.open(client)).audit()).to.deep.equal({
         transfers: 10,
         booked: 10,

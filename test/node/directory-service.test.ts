@@ -37,7 +37,7 @@ describe('a node that gets a lookup for a stream without a shard on it', () => {
       byStream: id => named.find(({ stream }) => stream === id),
       archivedBelow: () => 0,
       listsOf: () => undefined,
-      predatesRestore: () => false,
+      awaitsRestore: () => false,
       removedAt: () => undefined
     }
     const catchUp = async (): Promise<void> => {

@@ -237,23 +237,19 @@ export class StreamModel {
   }
 
   /**
-   * Goes back to the last backup. Records from its duration may remain, and so may later ones if the archive is used.
-   * Archived records must remain, unless a transaction has written to their partition since the backup began.
+   * Goes back to the last backup. Records from its duration may remain. The archive may know of later erasures.
    *
    * @returns the records that were erased since the backup, and can return
    */
   restore (withArchive: boolean): Written[] {
     const { shape, results, accepted, gone } = this.#backup!
     this.accepted = structuredClone(accepted)
-    const later = this.records.slice(gone.length)
-    const cutOff = new Set(later.filter(({ transaction }) => transaction != null).map(({ seen }) => seen?.partition))
     const erased = this.records.filter((record, index) => record.gone === 'erased' && gone[index] !== 'erased')
     for (const [index, record] of this.records.entries()) {
-      const isKept = index < gone.length ||
-        (withArchive && record.isArchived === true && !cutOff.has(record.seen!.partition) && !cutOff.has(undefined))
+      const isKept = index < gone.length
       if (gone[index] != null) {
         record.gone = gone[index]
-      } else if (!isKept && !withArchive && index >= this.#backupEnd) {
+      } else if (!isKept && index >= this.#backupEnd) {
         record.gone = 'lost'
       } else if (isKept && (record.gone == null || !withArchive)) {
         record.gone = undefined

@@ -39,6 +39,7 @@ import type {
   Signer,
   Timestamp
 } from '../index.js'
+import type { RecordedRun } from '../pb/descriptor.pb.js'
 
 /** heights that every gap has in addition, for bursts and for clocks that differ */
 const GAP_MIN = 1e9
@@ -74,6 +75,8 @@ export interface RecoveryRequest extends RemainingLog {
   readonly joinKey?: string | undefined
   /** only in a catalog: the level to which the recovery raises the cluster @default it stays */
   readonly level?: number | undefined
+  /** only in a catalog: the run from which its streams have to be restored */
+  readonly run?: RecordedRun | undefined
   /** the stream's last recovery, which the remaining log may precede @default none */
   readonly earlier?: Pick<Recovery, 'resumeAt' | 'timestamp'> | undefined
   /** heights to add to the gap @default 0 */
@@ -105,7 +108,7 @@ export interface RecoveredSegment {
  * @throws {InvalidCertificateError} if the receipt isn't one of these frames
  */
 export async function sealByRecovery (request: RecoveryRequest): Promise<RecoveredSegment> {
-  const { segment: { stream, segment, descriptor }, receipt, joinKey, level, now, signer } = request
+  const { segment: { stream, segment, descriptor }, receipt, joinKey, level, run, now, signer } = request
   checkSigner(request)
   const remains = await Remains.read(request)
   const { log } = remains
@@ -128,7 +131,7 @@ export async function sealByRecovery (request: RecoveryRequest): Promise<Recover
       reason: SealReason.recovered,
       successorBytes,
       producersHash: producersHashOf(log),
-      recovery: { signer: signer.peerId, cut, receipt, joinKey, level }
+      recovery: { signer: signer.peerId, cut, receipt, joinKey, level, run }
     }),
     now
   ))

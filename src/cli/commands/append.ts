@@ -29,6 +29,7 @@ import { UsageError } from '../syntax/usage-error.js'
 import { signOption } from '../options/authors.js'
 import { appendWithIds, FIRST_ID_LENGTH_MAX } from './append-with-ids.js'
 import { asStored } from '../../client/write/block-data.js'
+import { copiedRecord } from '../../client/write/copied-record.js'
 import type { AckedFrame, Client, Writer } from '../../api/surface.js'
 import type { RecordOptions } from '../input/records.js'
 import type { Output, Terminal } from '../output/terminal.js'
@@ -175,7 +176,9 @@ async function append (client: Client, options: AppendArguments, terminal: Termi
       `${settings.name} is compacted, so its records need keys, but --binary only reads values. Add --encoded, and pass the output of read --binary --encoded`
     )
   }
-  const toData = options.encoded === true ? (data: Uint8Array) => data : recordMaker(settings, options)
+  // A new id would contradict a record's signature, and the count of the list that the record has begun.
+  const fromEncoded = (data: Uint8Array): Uint8Array => options.id == null ? data : copiedRecord(data)
+  const toData = options.encoded === true ? fromEncoded : recordMaker(settings, options)
   const input = inputOf(sources, options, blockBytesMaxOf(settings), interrupt, output)
   if (options.id != null) {
     await appendWithIds(stream, input.blocks(), { ...options, id: options.id, toData }, interrupt, output)

@@ -59,6 +59,14 @@ export const command = defineCommand('cluster', 'create a cluster, admit nodes t
             )
           )
           .option(
+            'run',
+            numberOption(
+              { min: 1, max: Number.MAX_SAFE_INTEGER, whole: true },
+              'with --restore: number of the run that the streams are restored from [default: the newest complete one]'
+            )
+          )
+          .requires('run', 'restore')
+          .option(
             'recovery-key',
             textOption('with --restore: file of the recovery key, if that is not the one of --key')
           )
@@ -73,7 +81,7 @@ export const command = defineCommand('cluster', 'create a cluster, admit nodes t
             '$0 cluster init mycluster --host a.example --host b.example --host c.example --port 4001',
             'a node on each of three hosts'
           ),
-      runLocally: ({ directory: folder, nodes, host: hosts, port, zone: zones, restore: backup, ...signing }) => {
+      runLocally: ({ directory: folder, nodes, host: hosts, port, zone: zones, restore: backup, run, ...signing }) => {
         const { recoveryKey, newKey, joinSecret } = signing
         const layout = { folder, nodes, hosts, port, zones }
         layoutOf(layout)
@@ -89,7 +97,7 @@ export const command = defineCommand('cluster', 'create a cluster, admit nodes t
             throw new UsageError('--restore needs a recovery key: pass its file with --key, or for a drill --new-key')
           }
           const key = file == null ? undefined : { file, flag: recoveryKey == null ? '--key' : '--recovery-key' }
-          const restore = backup == null ? undefined : { backup, key, joinSecret, trustKeys: options.trustKey }
+          const restore = backup == null ? undefined : { backup, run, key, joinSecret, trustKeys: options.trustKey }
           await backend.initCluster(restore == null ? layout : { ...layout, restore }, terminal, output)
         }
       }
@@ -245,7 +253,7 @@ export async function clusterInit (options: ClusterInitArguments, terminal: Term
 async function restored (
   folder: string,
   layout: NodeLayout,
-  { backup, key, joinSecret, trustKeys }: RestoreArguments,
+  { backup, run: given, key, joinSecret, trustKeys }: RestoreArguments,
   { terminal: { cwd, interrupt: signal }, keyFile }: { readonly terminal: Terminal, readonly keyFile: string }
 ): Promise<{ readonly cluster: ClusterFile, readonly notes: string[], readonly json: object }> {
   const [{ restoreCluster }, { JoinSecret }, { keyOf }] = await Promise.all([
@@ -253,9 +261,10 @@ async function restored (
     import('../../bootstrap/join-secret.js'),
     import('../options/files.js')
   ])
-  const { cluster, recovery, run, moment, former, hadArchive, levels } = await restoreCluster(folder, {
+  const { cluster, recovery, run, moment, newest, former, hadArchive, levels } = await restoreCluster(folder, {
     ...layout,
     backup: resolveLocation(cwd, backup),
+    run: given,
     recoveryKey: key == null ? 'new' : signerOf(await keyOf(key.file, cwd, key.flag)),
     joinKey: joinSecret == null ? undefined : (await JoinSecret.read(resolve(cwd, joinSecret))).key,
     trustKeys,
@@ -268,9 +277,15 @@ async function restored (
   return {
     cluster,
     notes: [
-      `It continues cluster ${cluster.cluster} with the catalog of run ${run}. Revocations and erasure requests from after ${
-        moment?.toISOString() ?? 'that run'
-      } may be lost.`,
+      `It continues cluster ${cluster.cluster} with the catalog of run ${newest.run}. Later revocations and erasure requests are lost.`,
+      `Its streams wait for run ${run}, which ${
+        moment == null ? 'may lack records of any age' : `has everything from before ${moment.toISOString()}`
+      }.`,
+      ...newest.run === run || newest.lacks.length === 0 ? [] : [
+        `Run ${newest.run} is newer, but lacks ${
+          newest.lacks.join(', ')
+        }. With --run ${newest.run}, you get later records of the other streams, but groups and pipelines may skip work.`
+      ],
       `recovery ${describeRecovery(recovery)}`,
       ...levels.restored > levels.backedUp
         ? [
@@ -293,10 +308,18 @@ async function restored (
             key == null ? 'Unless this is a drill, pass' : 'Pass'
           } its URL as --archive to the nodes and to that command${
             trust === '' ? '' : ' with --take-over'
-          }, which keeps the segments that were archived after the backup.`
+          }, so that the archived segments stay there.`
         ]
         : []
     ],
-    json: { run, moment, recovery: recoveryJson(recovery), former, hadArchive, trustKeys: cluster.trustKeys ?? [] }
+    json: {
+      run,
+      moment,
+      newest,
+      recovery: recoveryJson(recovery),
+      former,
+      hadArchive,
+      trustKeys: cluster.trustKeys ?? []
+    }
   }
 }

@@ -32,6 +32,11 @@ function withArchiveOptions (cli: Syntax): Syntax<ArchiveArguments> {
       describe: 'with --archive: also print the last blocks in a backup of stopped nodes, which no majority has signed'
     })
     .requires('accept-unsigned', 'archive')
+    .option(
+      'history',
+      textOption('with --archive: read a history that a restore has cut off; its plan prints this token', checkToken)
+    )
+    .requires('history', 'archive')
     .conflicts('archive', 'partition', 'record-key', 'header', 'last')
 }
 

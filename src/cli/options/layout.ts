@@ -22,6 +22,8 @@ export interface ClusterInitArguments {
 export interface RestoreArguments {
   /** directory of the backup */
   readonly backup: string
+  /** number of the run from which the streams will be restored */
+  readonly run?: number
   /** file of the recovery key, and the option that named it; absent for a new key */
   readonly key?: { readonly file: string, readonly flag: string }
   /** file of the join secret */

@@ -42,7 +42,8 @@ import type {
   Signer,
   StreamId
 } from '../../chain/index.js'
-import type { EarlierRecovery, FormerEntry } from '../../chain/pb/catalog.pb.js'
+import type { StreamReturned } from '../../chain/pb/catalog.pb.js'
+import type { RecordedRun } from '../../chain/pb/descriptor.pb.js'
 import type { PeerAddresses } from '../../protocols/directory/service.js'
 import type { OpenProof } from '../../protocols/open/service.js'
 import type { ClientContext } from '../client-context.js'
@@ -116,8 +117,6 @@ export interface SigningOptions {
    * @default true if the signer is one of the client's `trustKeys`
    */
   readonly isNewKey?: boolean | undefined
-  /** the recoveries in the chain before the cut @default those that the catalog lists */
-  readonly earlier?: readonly EarlierRecovery[] | undefined
 }
 
 /** A segment that a backup is about to copy. */
@@ -173,7 +172,7 @@ export class Recoverer {
     const plan = await this.plan({ ...await this.survey(nameOrId, signal), keep: options.keep }, [], signal)
     const { name, cut } = plan
     if (plan.needs === 'nothing') {
-      if (plan.recovery == null || !this.isRecent(plan.recovery)) {
+      if (plan.recovery == null || !this.#isRecent(plan.recovery)) {
         throw new InvalidArgumentError(
           `${name} ${cut.isLocked ? 'is locked' : 'still has a majority of its shards'}: there is nothing to recover`
         )
@@ -220,7 +219,7 @@ export class Recoverer {
     if (signed == null) {
       try {
         signed = await this.sign(plan, options, signal)
-        await this.record(plan, signed, signal, options.earlier)
+        await this.record(plan, signed, signal)
       } catch (err) {
         // A concurrent call may have recorded a recovery first. In that case, a new plan completes that recovery.
         const survey = await this.survey(plan.stream, signal).catch(() => plan)
@@ -238,7 +237,7 @@ export class Recoverer {
   }
 
   /** Returns true if a recovery is so recent that another call counts as its repetition. */
-  isRecent ({ timestamp }: Recovery): boolean {
+  #isRecent ({ timestamp }: Recovery): boolean {
     return this.nowMicros - timestamp <= REPEATED_MICROS
   }
 
@@ -430,18 +429,15 @@ export class Recoverer {
   /**
    * Records a signed recovery in the catalog.
    *
-   * @param recoveries - see `earlier` in {@link SigningOptions}
    * @throws {InvalidArgumentError} if the stream has had another recovery since `survey` was called
    */
   async record (
     { listed }: Pick<Survey, 'listed'>,
     { seal }: SignedRecovery,
-    signal: AbortSignal,
-    recoveries?: readonly EarlierRecovery[]
+    signal: AbortSignal
   ): Promise<void> {
     const certificate = encodeCertificate(seal.certificate)
-    const earlier = recoveries && { recoveries }
-    const streams = [{ sealFrame: seal.frameBytes, certificate, previous: idOf(listed), earlier }]
+    const streams = [{ sealFrame: seal.frameBytes, certificate, previous: idOf(listed) }]
     await this.#catalog.command({ streamsRecovered: { streams } }, signal)
   }
 
@@ -458,23 +454,25 @@ export class Recoverer {
     })
   }
 
-  /**
-   * Adds a purged stream to the catalog again, so that it can be recovered. This also works for a partition that the
-   * catalog lacks.
-   *
-   * @param former - what the catalog had for a purged stream
-   */
-  async bringBack (
-    { stream, genesisBytes: genesis }: Pick<Survey, 'stream' | 'genesisBytes'>,
-    former: FormerEntry | undefined,
-    signal: AbortSignal
-  ): Promise<void> {
-    await this.#catalog.command({ streamReturned: { genesis, former } }, signal).catch((err: unknown) => {
+  /** Adds a purged stream to the catalog again, where it then waits for its restore. */
+  async bringBack (streamReturned: StreamReturned, signal: AbortSignal): Promise<void> {
+    const stream = streamIdOf(streamReturned.genesis)
+    await this.#catalog.command({ streamReturned }, signal).catch((err: unknown) => {
       // If the catalog already has this very stream, a concurrent restore has added it, which isn't an error.
       if (!(err instanceof StreamExistsError) || err.stream !== stream) {
         throw err
       }
     })
+  }
+
+  /** Records another run for streams that wait for their restore. @throws {InvalidArgumentError} if one doesn't wait */
+  async chooseRun (streams: readonly StreamId[], run: RecordedRun, signal: AbortSignal): Promise<void> {
+    await this.#catalog.command({ runChosen: { streams, run } }, signal)
+  }
+
+  /** Records that a locked stream no longer waits for its restore. Any other stream stops waiting with its recovery. */
+  async recordRestored (stream: StreamId, signal: AbortSignal): Promise<void> {
+    await this.#catalog.command({ lockedStreamRestored: { streamId: stream } }, signal)
   }
 
   /**

@@ -42,11 +42,9 @@ export interface CopyCensusOptions extends InventoryOptions {
     | 'archivedBelow'
     | 'assignedTo'
     | 'companionOf'
-    | 'isLockOrdered'
     | 'ownNameOf'
-    | 'predatesRestore'
+    | 'awaitsRestore'
     | 'reached'
-    | 'whyGone'
   >
   readonly catalogStream: { catchUp(): Promise<void> }
   readonly heads: Pick<StreamHeads, 'of' | 'isLocked'>
@@ -122,7 +120,7 @@ export class CopyCensus {
 
     return tallies.map(tally => {
       const count = countCopies(tally, undefined, members, leaving)
-      if (isConfirmed(tally, leaving) || this.#isUnrestored(tally.stream)) {
+      if (isConfirmed(tally, leaving) || this.#options.catalog.awaitsRestore(tally.stream)) {
         return count
       }
       return { ...count, isUnconfirmed: true, unanswered: silentShardsOf(tally).map(({ peerId }) => peerId) }
@@ -137,24 +135,13 @@ export class CopyCensus {
     const page = later.slice(0, COUNTED_MAX)
     const leaving = this.#cellsOf(node)
     const isGivenUp = ({ stream, copies, nodes }: CopyCount): boolean =>
-      copies === 0 && nodes.every(({ peerId }) => !leaving.includes(peerId)) && this.#isUnrestored(stream)
+      copies === 0 && nodes.every(({ peerId }) => !leaving.includes(peerId)) && catalog.awaitsRestore(stream)
     const counts = await this.countWithout(node, page, drain)
 
     return {
       counts: counts.filter(count => !isGivenUp(count)),
       next: later.length > page.length ? page.at(-1) : undefined
     }
-  }
-
-  /**
-   * Returns true if a stream is known to be only in a backup. A restore skips removed streams. The catalog doesn't
-   * record the restore of a locked stream, so a node that is down may have such a stream.
-   */
-  #isUnrestored (stream: StreamId): boolean {
-    const { catalog, heads } = this.#options
-    const mayBeRestored = heads.isLocked(stream) || (catalog.isLockOrdered(stream) && catalog.whyGone(stream) == null)
-
-    return catalog.predatesRestore(stream) && !mayBeRestored
   }
 
   #cellsOf (node: string): string[] {

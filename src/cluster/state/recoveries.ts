@@ -13,10 +13,11 @@ import { isOperator } from '../../access/rules.js'
 import { access } from './access.js'
 import { sorted } from './catalog-module.js'
 import { lowerArchivedBelow, streams } from './streams.js'
+import { restores } from './restores.js'
 import { members } from './members.js'
 import { nodeOfPeer } from './cells.js'
 import type { CertifiedSeal, Height, Recovery, StreamId } from '../../chain/index.js'
-import type { EarlierRecovery, ListedRecovery, StreamRecovered } from '../../chain/pb/catalog.pb.js'
+import type { ListedRecovery, StreamRecovered } from '../../chain/pb/catalog.pb.js'
 import type { ApplyContext, CatalogModule } from './catalog-module.js'
 
 /** A recovery with its seal, whose signature the catalog can't verify: that takes the segment's descriptor. */
@@ -46,7 +47,7 @@ export const recoveries: CatalogModule<Recoveries> = {
       if (!isOperator(context.part(access), author, timestamp)) {
         return new NotAllowedError(author, 'recover streams of', `cluster ${cluster}`, 'operate')
       }
-      const accepted = new Map<StreamId, SealedRecovery & Pick<StreamRecovered, 'earlier'>>()
+      const accepted = new Map<StreamId, SealedRecovery>()
       for (const recovered of command.streams) {
         const sealed = checked(part, recovered, context)
         if (sealed instanceof CatenaryError) {
@@ -55,16 +56,16 @@ export const recoveries: CatalogModule<Recoveries> = {
         if (accepted.has(sealed.recovery.stream)) {
           return new InvalidArgumentError(`The command has two recoveries of stream ${sealed.recovery.stream}`)
         }
-        accepted.set(sealed.recovery.stream, { ...sealed, earlier: recovered.earlier })
+        accepted.set(sealed.recovery.stream, sealed)
       }
 
       return () => {
-        for (const { earlier, ...sealed } of accepted.values()) {
+        for (const sealed of accepted.values()) {
           const { stream, number } = sealed.recovery
-          const fork = earlier == null ? Infinity : forkOf(part.get(stream)?.all ?? [], earlier.recoveries)
-          addRecovery(part, sealed, height, earlier?.recoveries)
+          addRecovery(part, sealed, height)
+          context.part(restores).delete(stream)
           // the numbers from there on are used again
-          lowerArchivedBelow(context.part(streams), stream, Math.min(number, fork))
+          lowerArchivedBelow(context.part(streams), stream, number)
         }
       }
     }
@@ -89,31 +90,11 @@ export const recoveries: CatalogModule<Recoveries> = {
     )
 }
 
-/**
- * Lists a recovery. It replaces those of the same or later segments, which belong to the history that it cuts off.
- *
- * @param inChain - the earlier recoveries in the stream's chain @default those that are listed
- */
-export function addRecovery (
-  part: Recoveries,
-  last: SealedRecovery,
-  height: Height,
-  inChain?: readonly EarlierRecovery[]
-): void {
-  const { stream, id, number } = last.recovery
-  const known = inChain?.map(({ id, number }) => ({ id, number, height })) ?? part.get(stream)?.all ?? []
-  const earlier = known.filter(listed => listed.number < number)
-  part.set(stream, { all: [...earlier, { id, number, height }], last })
-}
-
-/** Returns the number of the first segment in which two histories differ; Infinity if they have the same recoveries. */
-function forkOf (one: readonly EarlierRecovery[], other: readonly EarlierRecovery[]): number {
-  let shared = 0
-  while (shared < one.length && one[shared]!.id === other[shared]?.id) {
-    shared++
-  }
-
-  return Math.min(one[shared]?.number ?? Infinity, other[shared]?.number ?? Infinity)
+/** Lists a recovery. It replaces those of the same or later segments, which belong to the history that it cuts off. */
+export function addRecovery (part: Recoveries, last: SealedRecovery, height: Height): void {
+  const { stream, id, number, cut } = last.recovery
+  const earlier = part.get(stream)?.all.filter(listed => listed.number < number) ?? []
+  part.set(stream, { all: [...earlier, { id, number, height, cut }], last })
 }
 
 function checked (part: Recoveries, recovered: StreamRecovered, context: ApplyContext): SealedRecovery | CatenaryError {

@@ -13,6 +13,8 @@ export { verifyBackup } from './verify-backup.js'
 export type { VerifiedBackup, VerifyBackupOptions } from './verify-backup.js'
 export { restore } from './restore/restore.js'
 export type {
+  FormerLists,
+  LaterRecords,
   PlannedStream,
   RestoredStream,
   RestoreOptions,

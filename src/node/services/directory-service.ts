@@ -62,7 +62,7 @@ export interface NodeDirectoryServiceOptions {
     | 'listsOf'
     | 'removedAt'
     | 'archivedBelow'
-    | 'predatesRestore'
+    | 'awaitsRestore'
   >
   readonly catalogStream: {
     /** Reads the catalog up to the entries that were committed before the call. */
@@ -187,7 +187,7 @@ export class NodeDirectoryService implements DirectoryService {
   #newPartition (stream: StreamId): LookupAnswer | undefined {
     const { catalog, heads, addressesOf, clock, self } = this.#options
     const named = catalog.byStream(stream)
-    if (named?.genesis.descriptor.settings.partitions == null || catalog.predatesRestore(stream)) {
+    if (named?.genesis.descriptor.settings.partitions == null || catalog.awaitsRestore(stream)) {
       return undefined
     }
     if (clock.nowMicros() - named.genesis.createdAt > NEW_MICROS) {
@@ -227,7 +227,8 @@ export class NodeDirectoryService implements DirectoryService {
         { signal: this.#options.clock.timeout(LOOKUP_TIMEOUT_MS) }
       )
     } catch (err) {
-      if (stream != null && this.#isNotRestored(stream, err)) {
+      const isMissing = err instanceof StreamNotFoundError || err instanceof StreamUnavailableError
+      if (isMissing && stream != null && this.#options.catalog.awaitsRestore(stream)) {
         throw new NotRestoredError(
           'name' in request.key ? request.key.name : this.#options.catalog.byStream(stream)!.name
         )
@@ -238,14 +239,6 @@ export class NodeDirectoryService implements DirectoryService {
       }
       throw err
     }
-  }
-
-  /** Returns true if a lookup has failed for this reason. A node that is down may have a restored, locked stream. */
-  #isNotRestored (stream: StreamId, err: unknown): boolean {
-    const { catalog, members, peers, self } = this.#options
-
-    return (err instanceof StreamNotFoundError || err instanceof StreamUnavailableError) &&
-      catalog.predatesRestore(stream) && members.cells().every(({ peerId }) => peerId === self || peers.isUp(peerId))
   }
 
   async seals ({ stream, from, limit }: SealsRequest): Promise<CertifiedSeal[]> {

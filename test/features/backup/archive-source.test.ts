@@ -19,12 +19,13 @@ describe('an archive as the source of a restore', () => {
     await chain.seal([0, 1, 2], by)
     await upload(store, chain, chain.seals.length - 1)
   }
-  const open = async (partitions = 2): Promise<ArchiveSource> =>
+  const open = async (endsWithBackup = false): Promise<ArchiveSource> =>
     await ArchiveSource.open({
       store,
       genesisBytes: chain.genesisBytes,
       backup: undefined,
-      partitions,
+      end: 0,
+      endsWithBackup,
       due: [],
       verify: verifySignature,
       signal: new AbortController().signal
@@ -58,9 +59,10 @@ describe('an archive as the source of a restore', () => {
     expect(newestOf(await open())).to.equal(chain.segment.segment)
   })
 
-  it('leaves out the segments that were written for more partitions than the catalog has', async () => {
-    expect(newestOf(await open(2))).to.equal(chain.segment.segment)
-    expect(newestOf(await open(1))).to.equal(undefined)
+  it('leaves out the segments after the backup on request', async () => {
+    const source = await open(true)
+
+    expect([newestOf(source), source.laterSeals.length]).to.deep.equal([undefined, 2])
   })
 
   it('fails rather than end early if the store fails', async () => {

@@ -50,7 +50,7 @@ export const command = defineCommand(
             'error' in run
               ? [run.run, { content: run.error, colSpan: 4 }]
               : [
-                run.torn == null ? run.run : `${run.run} (torn)`,
+                run.torn == null ? run.run : `${run.run} (may have parts of transactions)`,
                 run.moment?.toISOString() ?? 'incomplete',
                 run.streams,
                 run.groups,
@@ -87,7 +87,7 @@ export const command = defineCommand(
             await output.summary(
               { ...verified, errors: errors.map(({ message }) => message) },
               [
-                ...torn == null ? [] : [`run ${run} is torn: it may have parts of transactions, because ${torn}`],
+                ...torn == null ? [] : [`run ${run} is incomplete: it may have parts of transactions, because ${torn}`],
                 ...errors.map(({ message }) => message),
                 `run ${run}${moment == null ? '' : ` of ${moment.toISOString()}`}: ${formatCount(streams, 'stream')}, ${
                   formatCount(groups, 'group')
@@ -252,7 +252,7 @@ async function backUpData (
   ])
   if (missing.length > 0) {
     throw new Error(
-      `Run ${run} lacks streams, so a restore only uses it with --run ${run}. If another node is left, add its directory and repeat this`
+      `Run ${run} lacks streams, so cluster init --restore only uses it with --run ${run}. If another node is left, add its directory and repeat this`
     )
   }
   if (report.missingCells.length > 0 || holes.some(({ name }) => !archived.includes(name))) {

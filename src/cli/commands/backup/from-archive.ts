@@ -22,20 +22,21 @@ export const archiveOptions = {
 export interface ArchiveArguments {
   readonly archive?: string
   readonly run?: number
+  readonly history?: string
   readonly acceptErased?: boolean
   readonly acceptUnsigned?: boolean
 }
 
 /** Returns what a command runs if it has `--archive`; undefined without it. */
 export function withArchive (
-  { archive: location, run, acceptErased, acceptUnsigned }: ArchiveArguments,
+  { archive: location, run, history, acceptErased, acceptUnsigned }: ArchiveArguments,
   work: (archive: Archive, context: LocalContext) => Promise<void>
 ): ((context: LocalContext) => Promise<void>) | undefined {
   return location == null ? undefined : async context => {
     const { options, output, terminal: { cwd, env, interrupt: signal } } = context
     const { openArchive } = await import('../../../features/backup/offline/index.js')
     const archive = await openArchive(location.includes('://') ? location : resolve(cwd, location), {
-      ...onlyGiven({ run }),
+      ...onlyGiven({ run, history }),
       acceptErased,
       acceptUnsigned,
       onErased: ({ stream, from, to }) => {

@@ -11,7 +11,14 @@ import { formatCount, formatSize } from '../../syntax/sizes.js'
 import { UsageError } from '../../syntax/usage-error.js'
 import { directoryArgument, rateOption, runOption } from './backup.js'
 import { onlyGiven } from '../../../base/undefined-options.js'
-import type { PlannedStream, RestorePlan, RestoreReport, StreamPart } from '../../../features/backup/index.js'
+import { describeLeftOut } from '../../../features/backup/restore/plan.js'
+import type {
+  FormerLists,
+  PlannedStream,
+  RestorePlan,
+  RestoreReport,
+  StreamPart
+} from '../../../features/backup/index.js'
 
 export const command = defineCommand(
   'restore <directory>',
@@ -20,17 +27,20 @@ export const command = defineCommand(
     example: 's3://bucket/backups --stream orders',
     options: cli =>
       directoryArgument(cli)
-        .option('run', { ...runOption, describe: 'number of the run [default: the newest one that has all streams]' })
+        .option('run', {
+          ...runOption,
+          describe: 'with --stream: number of the run [default: the recorded one, or else the newest one]'
+        })
         .option('stream', {
           type: 'string',
           array: true,
           describe:
-            'name of a stream to restore with its groups and pipelines, even if it is purged; can be repeated [default: all that lack a majority or segments]'
+            'name of a stream to restore with its groups and pipelines, even if it is purged; can be repeated [default: all that wait for a restore, or are damaged]'
         })
         .option(
           'archive',
           textOption(
-            "the cluster's archive, which it takes over: its segments stay there, and those after the backup are kept"
+            "the cluster's archive, which it takes over: its segments stay there"
           )
         )
         .option('take-over', {
@@ -43,11 +53,10 @@ export const command = defineCommand(
           default: false,
           describe: 'request the erasure of the blocks whose data was erased in the archive after the backup'
         })
-        .option('accept-torn', {
-          type: 'string',
-          array: true,
-          describe:
-            'name of a stream that keeps its archived blocks even if transactions after the backup wrote them; can be repeated'
+        .option('accept-loss', {
+          type: 'boolean',
+          default: false,
+          describe: 'continue without the records that the archive has from after the run; their objects stay there'
         })
         .option('recovery-key', {
           type: 'string',
@@ -55,10 +64,10 @@ export const command = defineCommand(
           describe:
             'file with a recovery key that signs, if that is not the one of --key; repeat it if streams name different keys'
         })
-        .option('keep-all', {
+        .option('retention', {
           type: 'boolean',
-          default: false,
-          describe: 'remove the retention of the restored streams, which would trim what is too old by now'
+          default: true,
+          describe: 'keep the retention of the restored streams; --no-retention removes it, so that old records stay'
         })
         .option('skip', skipOption)
         .option('yes', {
@@ -75,9 +84,9 @@ export const command = defineCommand(
         archive,
         takeOver,
         acceptErased,
-        acceptTorn,
+        acceptLoss,
         recoveryKey,
-        keepAll,
+        retention,
         skip,
         yes,
         rate: bytesPerSecond
@@ -86,12 +95,12 @@ export const command = defineCommand(
       if (archive == null && takeOver) {
         throw new UsageError('--take-over needs --archive')
       }
-      if (archive == null && (acceptErased || acceptTorn != null)) {
-        throw new UsageError(`${acceptErased ? '--accept-erased' : '--accept-torn'} needs --archive`)
+      if (archive == null && acceptErased) {
+        throw new UsageError('--accept-erased needs --archive')
       }
       return async ({ client, terminal, output }) => {
         const progress = new Progress(terminal, output, '{bar} {percentage}%, {read}', 0)
-        const planned = new Set<string>()
+        let plans = 0
         const report = await restore(
           client,
           resolveLocation(terminal.cwd, directory),
@@ -101,17 +110,16 @@ export const command = defineCommand(
             archive: archive == null ? undefined : resolveLocation(terminal.cwd, archive),
             takeOver,
             acceptErased,
-            acceptTorn,
+            acceptLoss,
             recoveryKeys: await Promise.all(
               (recoveryKey ?? []).map(async file => await recoveryKeyOf(file, terminal.cwd))
             ),
-            keepAll,
+            retention,
             skip,
             bytesPerSecond,
             signal: terminal.interrupt,
             onPlan: async plan => {
-              const isFirst = planned.size === 0
-              plan.streams.forEach(({ partOf }) => planned.add(partOf))
+              const isFirst = plans++ === 0
               output.say({ plan }, describePlan(plan, archive))
               if (!yes && !await isConfirmed('Restore them?', terminal)) {
                 throw new Error(`nothing ${isFirst ? '' : 'more '}was restored: it was not confirmed`)
@@ -130,7 +138,7 @@ export const command = defineCommand(
             ...stream,
             recovery: recovery == null ? undefined : recoveryJson(recovery)
           }))
-        }, describeReport(report, planned))
+        }, describeReport(report))
         checkComplete(report)
       }
     }
@@ -155,7 +163,7 @@ function isPartition ({ name }: StreamPart): boolean {
 }
 
 function describePlan (plan: RestorePlan, archive: string | undefined): string[] {
-  const { run, moment, streams, skipped, unknown, later } = plan
+  const { run, moment, streams, skipped, leftOut, formerLists, later } = plan
   const tearing = streams.filter(({ mayTear }) => mayTear).map(({ name, partOf }) => partOf === '' ? name : partOf)
   const skipping = streams.filter(({ maySkip }) => maySkip).map(({ partOf }) => partOf)
   const line = ([name, parts]: [string, PlannedStream[]]): string => {
@@ -163,45 +171,36 @@ function describePlan (plan: RestorePlan, archive: string | undefined): string[]
     const archived = sum(({ archived }) => archived)
     const trimmed = sum(({ trimmedBytes }) => trimmedBytes)
     const erased = sum(({ erased }) => countOf(erased))
-    const cutOff = sum(({ cutOff }) => cutOff)
-    const added = parts.filter(({ action }) => action === 'add')
-    const what = whatIsRestored(name, parts)
-    const runs = new Set(parts.filter(part => !added.includes(part)).map(({ run }) => run))
+    const runs = new Set(parts.map(({ run }) => run))
 
     return [
-      `  ${name}: restore ${what}`,
+      `  ${name}: restore ${whatIsRestored(name, parts)}`,
       ...[...runs].filter(from => from !== run).map(from =>
         `${runs.size > 1 ? 'a part is ' : ''}${from == null ? 'in no run' : `from run ${from}`}`
       ),
-      ...added.map(({ name, cut }) => `add the ${cut === 0 ? 'empty ' : ''}partition ${name}`),
       ...archived === 0 ? [] : [`leave ${formatCount(archived, 'segment')} in the archive`],
-      ...cutOff === 0 ? [] : [
-        `cut off ${
-          formatCount(cutOff, 'archived block')
-        }, because transactions after the backup wrote to it, unless you pass --accept-torn ${name}`
-      ],
       ...erased === 0 ? [] : [`erase ${formatCount(erased, 'block')} again`],
-      ...trimmed === 0 ? [] : [`its retention will trim ${formatSize(trimmed)} unless you pass --keep-all`]
+      ...trimmed === 0 ? [] : [`its retention will trim ${formatSize(trimmed)} unless you pass --no-retention`]
     ].join('; ')
   }
 
   return [
-    `The plan for run ${run}, which ${
-      moment == null ? 'may lack records of any age' : `restores everything from before ${moment.toISOString()}`
-    }:`,
+    run == null
+      ? 'The plan for a repair:'
+      : `The plan for run ${run}, which ${
+        moment == null ? 'may lack records of any age' : `restores everything from before ${moment.toISOString()}`
+      }:`,
     ...byStream(streams).map(line),
     ...skipped.map(({ name }) => `  ${name}: skip`),
-    ...unknown.map(({ name, stream }) =>
-      `  ${name} (${stream}): only the archive has it, so it is not restored. Read it with: catenary read ${stream} --archive URL`
-    ),
+    ...describeLeftOut(leftOut),
+    ...formerLists.flatMap(describeFormerLists),
     ...archive == null
       ? []
       : [`This cluster takes over the archive ${archive}. Any other one that uses it can only read it then.`],
-    ...streams.every(({ action }) => action === 'complete') ? [] : [
-      `Writes and locks after the backup are lost${
-        archive == null ? '' : ' unless the archive has them'
-      }, and groups repeat their later work. If the whole cluster was restored, so are later revocations and erasure requests.`
-    ],
+    ...streams.some(({ action }) => action === 'recover')
+      ? ['Records that neither a node, the backup nor the archive has are lost.']
+      : [],
+    ...run == null ? [] : ['Writes and locks after the run are lost, and groups repeat their later work.'],
     ...streams.some(({ name }) => kindOf(name).backup === 'omit') ? ['Unfinished transactions are lost.'] : [],
     ...tearing.length === 0 ? [] : [
       `This can tear transactions, because other streams end at another moment than ${
@@ -214,50 +213,52 @@ function describePlan (plan: RestorePlan, archive: string | undefined): string[]
       }. The results and dead letters that they wrote there in between are lost, and they don't repeat that work.`
     ],
     ...describeTorn(plan),
-    ...describeNewer(plan),
     ...later == null ? [] : [
       `These streams come first, because they were written last. Once they accept writes, another plan follows. Partitions and internal streams that are left: ${later}.`
     ]
   ]
 }
 
-function describeNewer ({ newer }: Pick<RestorePlan, 'newer'>): string[] {
-  return newer == null ? [] : [
-    `Run ${newer.run} is newer, but lacks ${
-      newer.lacks.join(', ')
-    }. With --run ${newer.run}, you get later records of the other streams, but groups and pipelines may skip work.`
+function describeFormerLists ({ name, writers, readers, admins }: FormerLists): string[] {
+  const flags = Object.entries({ writers, readers, admins }).filter(([, peers]) => peers.length > 0)
+    .map(([flag, peers]) => `--${flag} '${peers.join()}'`)
+
+  return flags.length === 0 ? [] : [
+    `${name} returns without its permissions. Review those that it had in the run, and then set them with:`,
+    `  catenary stream alter ${name} ${flags.join(' ')}`
   ]
 }
 
 function describeTorn ({ run, torn }: Pick<RestorePlan, 'run' | 'torn'>): string[] {
   return torn == null ? [] : [
-    `Run ${run} is torn: it may have parts of transactions, because ${torn.reason}. ${
+    `Run ${run} is incomplete: it may have parts of transactions, because ${torn.reason}. ${
       torn.consistentRun == null ? 'No run is consistent' : `The newest consistent run is ${torn.consistentRun}`
     }.`
   ]
 }
 
-/**
- * Returns the lines that describe the result of a restore.
- *
- * @param planned - the streams that were already listed in the printed plan, and so get no line of their own here
- */
-function describeReport (
-  { run, moment, streams, backup }: RestoreReport,
-  planned: ReadonlySet<string>
-): string[] {
-  const all = byStream(streams)
+/** Returns the lines that describe the result of a restore. */
+function describeReport ({ run, moment, streams, skipped, backup }: RestoreReport): string[] {
+  if (streams.length === 0) {
+    return [
+      skipped.length === 0 ? 'nothing to do: no stream waits for a restore or is damaged' : 'nothing was restored'
+    ]
+  }
+  const restored = streams.filter(({ action }) => action === 'restore' || action === 'return')
+  const repaired = streams.filter(stream => !restored.includes(stream))
+  const countIn = (parts: readonly StreamPart[]): string => formatCount(byStream(parts).length, 'stream')
+  const asOf = moment == null ? '' : ` as of ${moment.toISOString()},`
 
   return [
-    ...all.filter(([name]) => !planned.has(name)).map(([name]) => `  ${name}: already restored`),
-    `restored ${formatCount(all.length, 'stream')}${
-      moment == null ? '' : ` as of ${moment.toISOString()},`
-    } from run ${run}`,
+    ...restored.length === 0 ? [] : [`restored ${countIn(restored)}${asOf} from run ${run}`],
+    ...repaired.length === 0 ? [] : [`repaired ${countIn(repaired)}`],
     ...streams.some(({ recovery }) => recovery != null)
       ? ['Verifiers of later proofs need one more value. To print it, run: catenary stream recoveries STREAM']
       : [],
     ...backup == null ? [] : [
-      'run' in backup ? `backed up the result as run ${backup.run}` : `back up the cluster soon: ${backup.omitted}`
+      'run' in backup
+        ? `backed up the result as run ${backup.run}`
+        : `back up the cluster soon. This command hasn't: ${backup.omitted}`
     ]
   ]
 }

@@ -28,6 +28,8 @@ export interface ForkOptions extends StoreOptions {
    * number
    */
   readonly onFork?: ((number: number) => void) | undefined
+  /** returns false for the seal of a history that must not be followed. `number` is that of the sealed segment */
+  readonly follows?: ((seal: CertifiedSeal, number: number) => boolean) | undefined
 }
 
 export interface WriteSealPagesOptions extends StoreOptions {
@@ -95,8 +97,10 @@ export async function* readSealPages (
     // The pages are examined from the newest to the oldest. So where two histories diverge, `prevails` compares the
     // newest page of one history with the newest page of the other.
     for (const page of pages.get(number - index)?.toSorted(newestFirst) ?? []) {
-      const seals = page.count > index ? (await readSealPage(store, page, options))?.slice(index) : []
-      found.isComplete &&= seals != null
+      const stored = page.count > index ? (await readSealPage(store, page, options))?.slice(index) : []
+      found.isComplete &&= stored != null
+      const foreign = stored?.findIndex((seal, at) => options.follows?.(seal, number + at) === false)
+      const seals = foreign === -1 ? stored : stored?.slice(0, foreign)
       if (seals?.[0]?.certificate.segment !== segment) {
         continue
       }

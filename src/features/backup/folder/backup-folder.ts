@@ -139,8 +139,10 @@ export class BackupFolder {
   /**
    * Deletes the runs before the newest `keep` runs that are full and complete. It also deletes the files that only
    * deleted or interrupted runs needed.
+   *
+   * @param awaited - the numbers of runs that a restore still needs. They stay, and don't count for `keep`
    */
-  async prune (keep: number): Promise<void> {
+  async prune (keep: number, awaited: ReadonlySet<number> = new Set()): Promise<void> {
     const older = await this.runs()
     const manifests: Manifest[] = []
     for (let wanted = keep; wanted > 0 && older.length > 0;) {
@@ -155,7 +157,10 @@ export class BackupFolder {
         wanted -= Number(countsAsKept(manifest))
       }
     }
-    await this.remove(older.map(run => ({ key: runKeyOf(run) })))
+    for (const run of older.filter(run => awaited.has(run)).reverse()) {
+      manifests.unshift(await this.manifest(run))
+    }
+    await this.remove(older.filter(run => !awaited.has(run)).map(run => ({ key: runKeyOf(run) })))
     const needed = groupBy(manifests.flatMap(({ catalog, streams }) => [catalog, ...streams]), ({ id }) => id)
     const keysByStream = groupBy(await this.keys('streams/'), key => key.split('/')[1]!)
     const stored = [...keysByStream].filter(([id]) => isHashId(id))

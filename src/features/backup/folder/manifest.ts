@@ -26,6 +26,7 @@ import type {
   Settings,
   StreamId
 } from '../../../chain/index.js'
+import type { RecordedRun } from '../../../chain/pb/descriptor.pb.js'
 
 /** version of manifests */
 export const BACKUP_VERSION = 4
@@ -182,6 +183,13 @@ export function encodeManifest (manifest: Manifest): Uint8Array {
   const content = text.slice(0, text.lastIndexOf(CHECKSUM))
 
   return fromText(`${content}${CHECKSUM}${toHex(sha256(fromText(content)))}"\n}\n`)
+}
+
+/** Returns what the catalog records of a run from which streams are restored. */
+export function recordedRunOf (manifest: Manifest): RecordedRun {
+  const hash = hashToId(sha256(encodeManifest(manifest)))
+
+  return { number: manifest.run, hash, moment: Date.parse(manifest.moment) * 1000 }
 }
 
 /** @throws {InvalidBackupError} if the file is damaged or needs a newer version of Catenary */

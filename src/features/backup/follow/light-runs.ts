@@ -56,8 +56,10 @@ export class LightRuns {
   /**
    * Deletes the light runs that no restore needs. The last two runs stay. So do the newest complete run, the newest
    * run with all streams, and for each missing stream the newest run that has it.
+   *
+   * @param awaited - the numbers of the runs that the catalog has recorded for a restore. They stay too
    */
-  async removeReplaced (): Promise<void> {
+  async removeReplaced (awaited: ReadonlySet<number>): Promise<void> {
     /** the streams that all later runs lack */
     let lacked: readonly string[] | undefined
     const complete = this.#runs.find(({ isComplete }) => isComplete)
@@ -68,15 +70,15 @@ export class LightRuns {
       const isNeeded = run >= this.next - 2 || run === complete?.run || run === whole?.run ||
         stillLacked.length !== lacked?.length
       lacked = stillLacked
-      if (!isNeeded) {
+      if (!isNeeded && !awaited.has(run)) {
         await this.#remove(run)
       }
     }
   }
 
-  /** Deletes all light runs, after a full run. */
-  async removeAll (): Promise<void> {
-    for (const { run } of this.#runs) {
+  /** Deletes all light runs except for the `awaited` ones, after a full run. */
+  async removeAll (awaited: ReadonlySet<number>): Promise<void> {
+    for (const { run } of this.#runs.filter(({ run }) => !awaited.has(run))) {
       await this.#remove(run)
     }
   }

@@ -8,6 +8,8 @@ import { backedUpCatalog, backupSource } from '../sources/backup-source.js'
 import { BackupFolder } from '../folder/backup-folder.js'
 import { CachingStore } from '../folder/caching-store.js'
 import { checkUnlocked } from '../folder/folder-lock.js'
+import { holesOf, lackedBy, recordedRunOf } from '../folder/manifest.js'
+import { runOfCluster } from '../restore/choose-run.js'
 import { Runs } from '../restore/runs.js'
 import { openStore } from '../../archive/store/open-store.js'
 import { systemClock } from '../../../base/clock.js'
@@ -48,6 +50,11 @@ export interface RestoreClusterOptions extends NodeLayout {
   /** directory or URL of the backup */
   readonly backup: string
   /**
+   * The number of the run from which `restore` has to take the streams. The catalog always comes from the newest run,
+   * so that no erasure or revocation is undone. @default the newest run that lacks nothing
+   */
+  readonly run?: number | undefined
+  /**
    * One of the catalog's recovery keys, which also becomes an operator. With `new`, a new key is created in
    * `operator.key`. Only the new nodes trust that key, so the former nodes may still be running. Use `new` for a drill
    * (a test of the restore), or if all recovery keys are lost.
@@ -70,10 +77,12 @@ export interface RestoredCluster {
   readonly cluster: ClusterFile
   /** the recovery of the catalog */
   readonly recovery: Recovery
-  /** the number of the run whose catalog was restored, which is always the newest run */
+  /** the number of the run for which the streams wait */
   readonly run: number
   /** the time up to which that run has everything, together with earlier runs; undefined if none is known */
   readonly moment: Date | undefined
+  /** the newest run, whose catalog was restored: its number, and the streams and heights that it lacks */
+  readonly newest: { readonly run: number, readonly lacks: readonly string[] }
   /** the nodes of the original cluster, which count as removed from now on */
   readonly former: ReadonlyArray<Pick<MemberRecord, 'peerId' | 'name'>>
   /** true if the cluster has used an archive, which the restored cluster can take over */
@@ -87,16 +96,18 @@ export interface RestoredCluster {
  * the catalog's segments, and is the only shard of the catalog's next segment until the others have started.
  *
  * @throws {InvalidArgumentError} if the key isn't a recovery key, a former node answers, a process is writing to the
- *   backup, or the clock is before the catalog's last block
+ *   backup, the clock is before the catalog's last block, a recovery has cut off the given run, or no run has all
+ *   streams
  * @throws {InvalidBackupError} naming a damaged file. It also throws the errors of `initCluster`
  */
 export async function restoreCluster (dir: string, options: RestoreClusterOptions): Promise<RestoredCluster> {
-  const { backup, recoveryKey, joinKey, trustKeys = [], signal = new AbortController().signal, ...layout } = options
+  const { backup, run, recoveryKey, joinKey, trustKeys = [], signal = new AbortController().signal, ...layout } =
+    options
   const folder = await BackupFolder.open(new CachingStore(openStore(backup)), trustKeys)
   await checkUnlocked(folder.store)
-  const catalog = await readCatalogToRestore(folder, signal)
-  const { manifest, state, cut } = catalog
-  const moment = await (await Runs.open(folder, manifest.run)).moment()
+  const catalog = await readCatalogToRestore(folder, run, signal)
+  const { manifest, chosen, state, cut } = catalog
+  const moment = await (await Runs.open(folder, chosen.run)).moment()
   const former = nodesOf(partOf(state, members).members.values())
   // This is read before the recovery, because the recovery's seal removes the archive's claims from the catalog's
   // state.
@@ -122,8 +133,9 @@ export async function restoreCluster (dir: string, options: RestoreClusterOption
   return {
     cluster,
     recovery: recovery!,
-    run: manifest.run,
+    run: chosen.run,
     moment,
+    newest: { run: manifest.run, lacks: lackedBy({ ...manifest, holes: holesOf(manifest.streams) }) },
     former: former.map(({ peerId, name }) => ({ peerId, name })),
     hadArchive,
     levels: { backedUp: backedUpLevel, restored: levelOf(state) }
@@ -133,21 +145,29 @@ export async function restoreCluster (dir: string, options: RestoreClusterOption
 /** The catalog of a backup's newest run. */
 export interface CatalogToRestore {
   readonly manifest: Manifest
+  /** the run from which the streams will be restored */
+  readonly chosen: Manifest
   readonly state: CatalogState
   readonly source: StreamSource
   /** where the recovery cuts the catalog */
   readonly cut: Cut
 }
 
-/** @throws {InvalidBackupError} naming a damaged file */
-export async function readCatalogToRestore (folder: BackupFolder, signal: AbortSignal): Promise<CatalogToRestore> {
-  const manifest = await folder.manifest()
+/** @throws {InvalidBackupError} naming a damaged file; {@link InvalidArgumentError} if the run can't be restored */
+export async function readCatalogToRestore (
+  folder: BackupFolder,
+  run: number | undefined,
+  signal: AbortSignal
+): Promise<CatalogToRestore> {
+  const runs = await Runs.open(folder)
+  const manifest = runs.chosen
   const state = await backedUpCatalog(folder, signal, manifest)
+  const chosen = await runOfCluster(runs, state, run)
   const { genesisBytes } = state
   const source = await backupSource(folder, manifest.catalog)
   const cut = await chooseCut({ genesisBytes, sources: [source], verify: folder.verify, clock: systemClock }, signal)
 
-  return { manifest, state, source, cut }
+  return { manifest, chosen, state, source, cut }
 }
 
 export interface ContinueCatalogOptions {
@@ -167,7 +187,7 @@ export interface ContinueCatalogOptions {
  * the new nodes.
  */
 export async function continueCatalog (
-  { state, source, cut }: CatalogToRestore,
+  { chosen, state, source, cut }: CatalogToRestore,
   { nodes, openStorage, signer, isNewKey, joinKey, signal }: ContinueCatalogOptions
 ): Promise<Pick<RestoredCluster, 'cluster' | 'recovery'>> {
   const { genesis, genesisBytes } = state
@@ -188,6 +208,7 @@ export async function continueCatalog (
       recoveryKeys: isNewKey ? [signer.peerId] : partOf(state, recoveryKeys).current
     },
     joinKey,
+    run: recordedRunOf(chosen),
     // Builds with a lower maximum can't read this field, so a lower level wouldn't let them run the cluster either.
     level: levelOf(state) < BUILD.levelMin ? BUILD.levelMax : undefined,
     now: systemClock.nowMicros(),

@@ -30,6 +30,11 @@ export interface OpenArchiveOptions {
   /** the number of the run to read, if the location is a backup @default the newest run */
   readonly run?: number
   /**
+   * The token of a seal, whose history the reader follows even if a recovery has cut that history off. The plan of a
+   * restore names this token. It only applies to an archive. @default see `onFork`
+   */
+  readonly history?: string
+  /**
    * Blocks that lack their data are skipped if a majority of their shards has signed their erasure, and otherwise fail
    * the call. With this option, they are skipped in either case. Use it with care, because the data may never have been
    * erased: anyone who controls the bucket could have removed it. @default false
@@ -72,6 +77,7 @@ const OPTIONS = new Options(
   'openArchive',
   {
     run: whole(1).notUndefined('read the newest run'),
+    history: token.notUndefined('follow the current history'),
     acceptErased: flag.or(false),
     acceptUnsigned: flag.or(false),
     onErased: callback(),
@@ -101,10 +107,13 @@ export async function openArchive (location: string, options: OpenArchiveOptions
     if (marker.format === 'archive' && checked.run != null) {
       throw new InvalidArgumentError(`${store.location} is an archive, and only a backup has runs. Leave out the run`)
     }
+    if (marker.format === 'backup' && checked.history != null) {
+      throw new InvalidArgumentError(`${store.location} is a backup, where a run has one history. Choose a run instead`)
+    }
     const verify = trusting(verifySignature, checked.trustKeys)
     const streams = marker.format === 'backup'
       ? await backedUpStreams(store, checked)
-      : archivedStreams(store, verify, checked.onFork)
+      : archivedStreams(store, verify, checked)
 
     return new Archive({ ...checked, store, marker, streams, verify })
   } catch (err) {

@@ -2,10 +2,11 @@
 import { ArchivedSegment, unlessDamaged } from '../../archive/store/archived-segment.js'
 import { parseSegmentObject, streamPrefix } from '../../archive/store/layout.js'
 import { inParallel } from '../../../base/in-parallel.js'
+import { hashToId } from '../../../chain/index.js'
 import { ArchiveSource } from '../sources/archive-source.js'
 import type { ObjectStore, StoreOptions } from '../../archive/store/object-store.js'
 import type { ArchiveDamagedError } from '../../../base/errors.js'
-import type { StreamId, VerifySignature } from '../../../chain/index.js'
+import type { CertifiedSeal, StreamId, VerifySignature } from '../../../chain/index.js'
 import type { ArchivedStreamParts } from './archived-stream.js'
 
 /** If a stream's objects are damaged, its genesis is looked for in at most this many of them. */
@@ -27,6 +28,12 @@ export interface StoredStreams {
   ): Promise<Pick<ArchivedStreamParts, 'genesisBytes' | 'source'> | undefined>
 }
 
+interface HistoryOptions {
+  readonly onFork?: ((fork: ArchiveFork) => void) | undefined
+  /** the token of a seal. Other seals of the same segment aren't followed */
+  readonly history?: string | undefined
+}
+
 /** number of streams whose geneses are read concurrently */
 const GENESES_AT_ONCE = 8
 
@@ -34,8 +41,11 @@ const GENESES_AT_ONCE = 8
 export function archivedStreams (
   store: ObjectStore,
   verify: VerifySignature,
-  onFork: ((fork: ArchiveFork) => void) | undefined
+  { onFork, history }: HistoryOptions
 ): StoredStreams {
+  const follows = ({ certificate: { segment, hash } }: CertifiedSeal): boolean =>
+    history?.startsWith(`${segment}.`) !== true || history === `${segment}.${hashToId(hash)}`
+
   return {
     geneses: async signal => {
       const geneses = await inParallel(
@@ -49,8 +59,8 @@ export function archivedStreams (
     open: async (stream, signal) => {
       const genesisBytes = await genesisInArchive(store, stream, { signal })
       const forks = new Set<number>()
-      const source = genesisBytes &&
-        await ArchiveSource.toRead({ store, genesisBytes, verify, onFork: number => forks.add(number), signal })
+      const options = { store, verify, follows, onFork: (number: number) => forks.add(number), signal }
+      const source = genesisBytes && await ArchiveSource.toRead({ ...options, genesisBytes })
       forks.forEach(number => onFork?.({ stream, number }))
 
       return source && { genesisBytes, source }

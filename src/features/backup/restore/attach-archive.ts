@@ -1,15 +1,34 @@
 /** Lets a restored cluster continue its archive, so that the archived segments don't have to return to the nodes. */
 import { InvalidArgumentError } from '../../../base/errors.js'
-import { joined } from '../../../chain/heights.js'
-import { recoveryOf } from '../../../chain/index.js'
-import { RUNS_MAX } from '../../../cluster/state/erasures.js'
+import { ALL_HEIGHTS, joined } from '../../../chain/heights.js'
+import { hashToId, kindOf, recoveryOf } from '../../../chain/index.js'
+import { partOf } from '../../../cluster/state/catalog-state.js'
+import { erasures, RUNS_MAX } from '../../../cluster/state/erasures.js'
+import { recoveries } from '../../../cluster/state/recoveries.js'
 import { ClusterArchive } from '../../archive/client/cluster-archive.js'
+import { ArchiveSource } from '../sources/archive-source.js'
+import { segmentsOf } from '../sources/backed-up-frames.js'
 import type { ObjectStore } from '../../archive/store/object-store.js'
-import type { HeightRange } from '../../../chain/index.js'
-import type { RecoveryPlan } from '../../../client/admin/recover.js'
+import type { CertifiedSeal, HeightRange } from '../../../chain/index.js'
+import type { RecoveryPlan, Survey } from '../../../client/admin/recover.js'
+import type { RecoverySource } from '../../../client/admin/stream-source.js'
 import type { CoreClient } from '../../../client/core-client.js'
 import type { Partition } from '../../../client/partition.js'
-import type { ArchiveSource } from '../sources/archive-source.js'
+import type { Found } from './runs.js'
+import type { Restoring } from './types.js'
+
+/** What the archive has of a stream. */
+export interface ArchiveStep {
+  readonly source: ArchiveSource
+  /** the numbers of the segments that the backup has completely */
+  readonly inBackup: ReadonlySet<number>
+}
+
+interface InBackup {
+  readonly isRepair: boolean
+  readonly found: Found | undefined
+  readonly backup: RecoverySource | undefined
+}
 
 /** The segments of one stream that a restore leaves in the archive, instead of copying them to the nodes. */
 export interface ArchivedPart {
@@ -74,15 +93,47 @@ export async function takeOver (client: CoreClient, store: ObjectStore, signal: 
 }
 
 /**
+ * Opens a stream in the archive; returns undefined if the restore has no archive, or such streams aren't archived. Only
+ * a repair continues beyond the backup, and only in the history that has the catalog's recoveries.
+ */
+export async function openInArchive (
+  { archive: store, folder, state, signal }: Restoring,
+  { name, stream, genesisBytes }: Survey,
+  { isRepair, found, backup }: InBackup
+): Promise<ArchiveStep | undefined> {
+  if (store == null || !kindOf(name).isArchived) {
+    return undefined
+  }
+  const listed = partOf(state, recoveries).get(stream)?.all ?? []
+  const isListed = (seal: CertifiedSeal, number: number): boolean =>
+    recoveryOf(seal)?.id === listed.find(recovery => recovery.number === number)?.id
+  const source = await ArchiveSource.open({
+    store,
+    genesisBytes,
+    backup,
+    end: found?.backedUp.end ?? 0,
+    endsWithBackup: !isRepair,
+    follows: isRepair ? isListed : undefined,
+    due: partOf(state, erasures).heights.runsIn(stream, ALL_HEIGHTS),
+    verify: folder.verify,
+    signal
+  })
+  // Of a segment that was open, the backup has only the beginning.
+  const segments = found == null ? [] : await segmentsOf(folder, found.backedUp)
+  const complete = segments.filter(({ isLost, endHash, descriptor: { number } }) =>
+    !isLost && hashToId(endHash) === source.numbered(number + 1)?.segment
+  )
+
+  return { source, inBackup: new Set(complete.map(({ descriptor }) => descriptor.number)) }
+}
+
+/**
  * Finds the segments that can stay in the archive. They end before the first segment that only the backup has, because
  * the catalog records archived segments as a single number, below which all segments are archived.
- *
- * @param backupHas - returns true if the backup has the segment with this number
  */
 export async function archivedPartOf (
   { needs, cut: { segment, isLocked } }: RecoveryPlan,
-  source: ArchiveSource,
-  backupHas: (number: number) => boolean
+  { source, inBackup }: ArchiveStep
 ): Promise<ArchivedPart> {
   const { number: last, firstKept, settings, compacted } = segment.descriptor
   const first = firstKept?.number ?? 0
@@ -94,7 +145,7 @@ export async function archivedPartOf (
     for (let number = first; number < end; number++) {
       if (await source.has(number)) {
         below = number + 1
-      } else if (backupHas(number)) {
+      } else if (inBackup.has(number)) {
         break
       } else {
         missing.push({ from: heightOf(source, number), to: heightOf(source, number + 1) })
@@ -109,37 +160,15 @@ function heightOf (source: ArchiveSource, number: number): number {
   return source.numbered(number)!.descriptor.baseHeight
 }
 
-/**
- * Returns the blocks whose data the archive lacks, although the catalog has no erasure of them.
- *
- * @throws {InvalidArgumentError} if such blocks are in the last segment of a locked stream, and only the archive has
- *   that segment. Nodes would only accept the segment after the erasure, but they need the segment to check the request
- *   for the erasure
- */
-export async function erasedSince (
-  { name, cut, listed }: RecoveryPlan,
-  source: ArchiveSource,
-  run: number
-): Promise<HeightRange[]> {
-  const { number: newest, firstKept } = cut.segment.descriptor
-  const recovery = listed == null ? undefined : recoveryOf(listed)
-  // The archive may continue a history that a recovery has cut off. The archive's segments are then ignored from the
-  // number of the recovered segment on.
-  const isCutOff = recovery != null && source.numberOf(recovery.next) == null &&
-    source.numberOf(cut.segment.segment) == null
-  const last = isCutOff ? recovery.number - 1 : newest
-  const erased: HeightRange[][] = []
+/** Returns the blocks whose data the archive lacks, although the catalog has no erasure of them. */
+export async function erasedSince ({ cut }: RecoveryPlan, source: ArchiveSource): Promise<HeightRange[]> {
+  const { number: last, firstKept } = cut.segment.descriptor
+  const erased = [...source.erasedInOpen]
   for (let number = firstKept?.number ?? 0; number <= last; number++) {
-    erased.push(await source.notDue(number))
-  }
-  const hasIntactCopy = [...cut.copies].some(([other, copy]) => other !== source && copy?.certificate != null)
-  if (cut.isLocked && !isCutOff && erased.at(-1)!.length > 0 && !hasIntactCopy) {
-    throw new InvalidArgumentError(
-      `it was locked after the backup, and data of its last segment was erased, so nodes wouldn't accept that segment. Restore it without --archive, which keeps the blocks of the backup: catenary restore DIRECTORY --stream ${name} --run ${run}. To see the later ones: catenary read ${name} --archive URL`
-    )
+    erased.push(...await source.notDue(number))
   }
 
-  return joined(erased.flat())
+  return joined(erased.sort((a, b) => a.from - b.from))
 }
 
 /** Requests the erasure of blocks without a delay. */

@@ -2,16 +2,21 @@
  * Carries out the plan of a restore: first makes every stream writable, and then gives the nodes the older segments.
  */
 import { ArchiveDamagedError, InvalidBackupError } from '../../../base/errors.js'
-import { kindOf } from '../../../chain/index.js'
+import { groupBy } from '../../../base/group-by.js'
+import { fromBase64, kindOf } from '../../../chain/index.js'
+import { partOf } from '../../../cluster/state/catalog-state.js'
+import { recordOf, streams } from '../../../cluster/state/streams.js'
+import { recordedRunOf } from '../folder/manifest.js'
+import { backupSource } from '../sources/backup-source.js'
 import { inParallel } from '../../../base/in-parallel.js'
 import { archivedPartOf, eraseAgain } from './attach-archive.js'
-import { formerEntries } from './former-entries.js'
 import { skippedBy, STREAMS_AT_ONCE } from './plan.js'
 import type { HeightRange, SegmentId } from '../../../chain/index.js'
 import type { StreamSource } from '../../../client/admin/stream-source.js'
 import type { ArchiveSource } from '../sources/archive-source.js'
 import type { StagePlan } from './plan.js'
 import type { Step } from './step.js'
+import type { Target } from './targets.js'
 import type { RestoredStream, RestoreReport, Restoring, SkippedStream } from './types.js'
 
 type WritableStep = Step & { readonly lost: readonly HeightRange[], readonly recovery: RestoredStream['recovery'] }
@@ -32,39 +37,33 @@ export class StageRecoverer {
   }
 
   /** Resolves when the streams of a stage accept writes. */
-  async recover ({ steps, later }: StagePlan): Promise<void> {
+  async recover ({ steps, changes, later }: StagePlan): Promise<void> {
     const restoring = this.#restoring
     const { client: { recoverer }, options: { skip }, signal } = restoring
     this.#planned += steps.length
     this.#later = later
     this.#reportProgress()
 
-    const returning = steps.filter(({ planned }) => planned.action === 'return')
-    const entries = returning.length === 0 ? undefined : await formerEntries(restoring, returning)
-    // Streams are added to the catalog one at a time, in order, so that a stream returns before its partitions, groups
-    // and pipelines.
-    const named = await this.#forEach(steps, 1, async step => {
-      if (step.planned.action === 'return') {
-        await recoverer.bringBack(step.plan, entries!.get(step.planned.stream), signal)
+    const unrecorded = new Set<string>()
+    for (const [whole, parts] of groupBy(changes, ({ partOf }) => partOf)) {
+      try {
+        await recordChanges(restoring, parts)
+      } catch (err) {
+        // No part is recovered, so that the stream keeps waiting, and the next attempt finds its missing parts.
+        this.#skipped.push(skippedBy(err, whole, signal))
+        unrecorded.add(whole)
       }
-      // The nodes are asked about an added partition again, because they didn't know it when the plan was made.
-      return step.planned.action === 'add'
-        ? { ...step, plan: { ...step.plan, ...await recoverer.survey(step.planned.stream, signal) } }
-        : step
-    })
+    }
+    const named = steps.filter(({ target }) => !unrecorded.has(target.partOf))
 
     // The streams of groups and pipelines are recovered last, because a group or a pipeline continues to read as soon
     // as its own stream is recovered. The streams that it reads should be recovered by then.
     const isInternal = ({ planned }: Step): number => Number(kindOf(planned.name).backup !== 'copy')
     named.sort((a, b) => isInternal(a) - isInternal(b))
     const writable = await this.#forEach(named, STREAMS_AT_ONCE, async step => {
-      const { plan, backups, settings, signer, earlier } = step
+      const { plan, backups, settings, signer } = step
       const lost = await leaveInArchive(restoring, step)
-      const recovered = await recoverer.carryOut(plan, backups, { signer, skip, settings, earlier }, signal)
-      // If a recovery changes the history, the catalog forgets which of the differing segments are archived.
-      if (earlier != null && step.archive != null) {
-        await leaveInArchive(restoring, { ...step, plan: { ...plan, ...await recoverer.survey(plan.stream, signal) } })
-      }
+      const recovered = await recoverer.carryOut(plan, backups, { signer, skip, settings }, signal)
       return { ...step, lost, ...recovered }
     })
 
@@ -107,6 +106,26 @@ export class StageRecoverer {
   }
 }
 
+/** Records the run of one stream's parts in the catalog, and names those that are purged again. */
+async function recordChanges (
+  { client: { recoverer }, catalogOf, signal }: Restoring,
+  parts: readonly Target[]
+): Promise<void> {
+  const { runs } = parts[0]!
+  const run = recordedRunOf(runs.chosen)
+  const waiting = parts.filter(({ change }) => change === 'run').map(({ stream }) => stream)
+  if (waiting.length > 0) {
+    await recoverer.chooseRun(waiting, run, signal)
+  }
+  // In the order of their names, a stream returns before its partitions, groups and pipelines.
+  for (const { stream } of parts.filter(({ change }) => change === 'return')) {
+    const { manifest, backedUp } = await runs.named(stream)
+    const named = partOf(await catalogOf(manifest), streams).byId.get(stream)
+    const record = named && { ...recordOf(named), genesis: new Uint8Array(0) }
+    await recoverer.bringBack({ genesis: fromBase64(backedUp.genesis), record, run }, signal)
+  }
+}
+
 /**
  * Gives the nodes the older segments of a stream that is writable again. It also trims the stream and erases blocks
  * again, if the restored stream lacks a trim or erasures that the original had.
@@ -114,19 +133,28 @@ export class StageRecoverer {
  * @param damage - collects the reasons why files could not be used
  */
 async function completeStream (
-  { client, surveyor, signal, onRead }: Restoring,
+  { client, surveyor, folder, signal, onRead }: Restoring,
   step: WritableStep,
   damage: Set<string>
 ): Promise<RestoredStream> {
   const { recoverer } = client
-  const { planned: { name, stream, partOf, erased }, plan, found, backups, archive, lost, recovery } = step
+  const { planned: { name, stream, partOf, action, erased }, plan, found, cutOff, backups, archive, lost, recovery } =
+    step
   const { number, firstKept } = plan.cut.segment.descriptor
   const sources = backups.map(source =>
     servedFrom(source === archive?.source ? withoutErased(archive.source, damage) : source, onRead, damage)
   )
+  if (cutOff != null) {
+    // Nodes ask for segments by their ids, so they get none of the other history. They must not get its seals either.
+    const source = servedFrom(await backupSource(folder, cutOff.backedUp), onRead, damage)
+    sources.push({ ...source, seals: async () => [] })
+  }
   const offered = { from: firstKept?.number ?? 0, to: number + Number(plan.cut.isLocked), sources }
   if (sources.length > 0 && offered.from < offered.to) {
     await recoverer.serve(plan, offered, signal)
+  }
+  if (plan.cut.isLocked && step.target.task !== 'repair') {
+    await recoverer.recordRestored(stream, signal)
   }
   const opened = await client.openPartition(stream, { signal })
   // This call waits until the new segment has a master.
@@ -140,7 +168,7 @@ async function completeStream (
   await eraseAgain(opened, erased, signal)
   const missing = [...lost, ...await surveyor.missing(opened, signal)]
 
-  return { name, stream, partOf, recovery, missing }
+  return { name, stream, partOf, action, recovery, missing }
 }
 
 /**
@@ -157,7 +185,7 @@ async function leaveInArchive (
   // The archive's objects are listed again, because the original cluster's nodes may have deleted some of them before
   // the archive was taken over.
   await archive.source.list()
-  const { below, segments, missing } = await archivedPartOf(plan, archive.source, archive.backupHas)
+  const { below, segments, missing } = await archivedPartOf(plan, archive)
   if (segments > 0 && below > plan.archivedBelow) {
     await client.recoverer.recordArchived(plan, below, signal)
   }

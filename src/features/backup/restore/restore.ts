@@ -6,24 +6,28 @@ import { STREAM_NAME_BYTES_MAX } from '../../../chain/index.js'
 import { BackupFolder } from '../folder/backup-folder.js'
 import { backup } from '../backup.js'
 import { CachingStore } from '../folder/caching-store.js'
-import { currentCatalog } from '../sources/catalog-replay.js'
+import { backedUpCatalog } from '../sources/backup-source.js'
+import { applyNew, awaitedRuns, currentCatalog, namedStreams } from '../sources/catalog-replay.js'
+import { access } from '../../../cluster/state/access.js'
+import { partOf } from '../../../cluster/state/catalog-state.js'
+import { members } from '../../../cluster/state/members.js'
+import { restores } from '../../../cluster/state/restores.js'
 import { clusterWithRights } from '../copy/check-rights.js'
-import { holesOf, lackedBy, timelineOf } from '../folder/manifest.js'
 import { Pace } from '../copy/pace.js'
 import { checkNotDrill, takeOver } from './attach-archive.js'
-import { isOfWholeCluster, runToRecover } from './choose-run.js'
-import { predatesRestore } from './compare-with-run.js'
-import { checkContinued, planRestore } from './plan.js'
+import { whyRunIsCutOff } from './choose-run.js'
+import { planRestore } from './plan.js'
 import { StageRecoverer } from './recover.js'
 import { Runs } from './runs.js'
+import { TargetFinder } from './targets.js'
 import type { OptionTable } from '../../../base/options.js'
 import type { Signer } from '../../../chain/index.js'
 import type { CoreClient } from '../../../client/core-client.js'
 import type { CatalogState } from '../../../cluster/state/catalog-state.js'
-import type { Manifest } from '../folder/manifest.js'
 import type { StagePlan } from './plan.js'
-import type { Found } from './runs.js'
-import type { RestoreOptions, RestorePlan, RestoreProgress, RestoreReport, Restoring } from './types.js'
+import type { Step } from './step.js'
+import type { Targets } from './targets.js'
+import type { FormerLists, RestoreOptions, RestorePlan, RestoreProgress, RestoreReport, Restoring } from './types.js'
 
 const LOCATION_LENGTH_MAX = 4096
 
@@ -35,9 +39,9 @@ const RESTORE_OPTIONS = new Options(
     archive: text(LOCATION_LENGTH_MAX),
     takeOver: flag,
     acceptErased: flag,
-    acceptTorn: listOf(text(STREAM_NAME_BYTES_MAX)),
+    acceptLoss: flag,
     recoveryKeys: listOf(objectWith<Signer>('a signer', 'sign')),
-    keepAll: flag,
+    retention: flag.notUndefined('keep the retention'),
     skip: whole(0),
     bytesPerSecond: whole(1),
     onPlan: callback<(plan: RestorePlan) => void | Promise<void>>(),
@@ -47,29 +51,25 @@ const RESTORE_OPTIONS = new Options(
 )
 
 /**
- * Restores the streams of a cluster from its backup. They keep their ids, tokens and times: a recovery key seals each
- * stream after its last remaining block, and the stream continues after a gap in its heights. A stream accepts writes
- * once its last segment is back, and older segments follow. Finally the cluster is backed up to the same location.
- * Repeat the call to finish an interrupted restore.
+ * Restores the streams that wait for a restore, and repairs those that are damaged. They keep their ids, tokens and
+ * times: a recovery key seals each stream after its last remaining block, and the stream continues after a gap in its
+ * heights. A stream accepts writes once its last segment is back, and older segments follow. Finally the cluster is
+ * backed up to the same location. Repeat the call to finish an interrupted restore.
  *
- * All streams come from one run: by default the newest one that has all of them. The plan names a newer run that was
- * passed over (`newer`), and the streams whose groups and pipelines may skip work (`maySkip`).
- *
- * If a whole cluster is restored, it gets each transaction either completely or not at all. That includes the
- * acknowledgements that the transaction has made for consumer groups. The plan names the exceptions: see `torn` and
- * `mayTear`.
+ * A waiting stream ends exactly where the run ends that the catalog has recorded for it. So a whole cluster gets each
+ * transaction completely or not at all, with the acknowledgements that it has made for consumer groups. The plan names
+ * the exceptions: see `torn` and `mayTear`. A damaged stream gets the most that the nodes, the backup and the archive
+ * still have.
  *
  * A whole cluster with more than 64 partitions and internal streams is restored in up to three stages, beginning with
  * the most recently written streams. Each stage has its own plan. An error in a plan leaves earlier stages restored.
  *
  * A stream that can't be restored doesn't stop the others: see `skipped` and `missing` in the report.
  *
- * @throws {InvalidArgumentError} before anything changes, if the backup is of another cluster,
- *   it lacks a named stream, a stream accepts none of the given recovery keys, the archive
- *   lacks erased data without `acceptErased`, or a test of the restore would take the archive over without `takeOver`
- * @throws {InvalidArgumentError} without `run`, if no run has all streams, an interrupted restore has used another
- *   run or archive, or the former nodes were backed up after the catalog was restored
- * @throws {InvalidBackupError} if the manifest, or a file that is to be copied, is damaged
+ * @throws {InvalidArgumentError} before anything changes, if the backup is of another cluster, it lacks a named stream,
+ *   `run` is given without `streams`, a stream accepts none of the given recovery keys, or the archive requires
+ *   `acceptLoss`, `acceptErased` or `takeOver`
+ * @throws {InvalidBackupError} if the backup lacks a recorded run, or its newest manifest is damaged
  * @throws {NotAllowedError} unless the client's key has the right `operate`
  */
 export async function restore (
@@ -78,20 +78,38 @@ export async function restore (
   given: RestoreOptions = {}
 ): Promise<RestoreReport> {
   const options = RESTORE_OPTIONS.of(given)
-  const { run: chosen, bytesPerSecond, onProgress, signal = new AbortController().signal } = options
+  const { run, streams: names, bytesPerSecond, onProgress, signal = new AbortController().signal } = options
   const archive = options.archive == null ? undefined : openStore(options.archive)
-  const store = new CachingStore(openStore(directory))
-  const opened = await Runs.open(await BackupFolder.open(store, client.trustKeys), chosen)
+  const folder = await BackupFolder.open(new CachingStore(openStore(directory)), client.trustKeys)
   const cluster = await clusterWithRights(client, ['operate'], 'restore a backup to', signal)
+  if (cluster !== folder.cluster) {
+    throw new InvalidArgumentError(
+      `The backup is of cluster ${folder.cluster}, and this is ${cluster}. To continue that cluster, create its nodes with: catenary cluster init DIRECTORY --restore ${directory}. To copy its records to this one, use catenary read --archive`
+    )
+  }
+  const state = await currentCatalog(client, cluster, signal)
+  if (run != null && names == null) {
+    throw runWithoutStreams(run, state, directory)
+  }
+  const finder = new TargetFinder(state, await Runs.open(folder, run), run != null)
+  const targets = names == null ? await finder.all() : await finder.named(names)
 
   const pace = new Pace(bytesPerSecond)
+  const catalogs = new Map<number, CatalogState>()
   let progress: RestoreProgress = { streams: 0, of: 0, bytes: 0 }
-  const restoring: Omit<Restoring, 'runs'> = {
+  const restoring: Restoring = {
     client,
     surveyor: client.recoverer,
+    state,
+    folder,
     archive,
     options,
     signal,
+    catalogOf: async manifest => {
+      const catalog = catalogs.get(manifest.run) ?? await backedUpCatalog(folder, signal, manifest)
+      catalogs.set(manifest.run, catalog)
+      return catalog
+    },
     onRead: async bytes => {
       progress = { ...progress, bytes: progress.bytes + bytes }
       onProgress?.(progress)
@@ -102,76 +120,25 @@ export async function restore (
       onProgress?.(progress)
     }
   }
-  if (cluster !== opened.folder.cluster) {
-    throw new InvalidArgumentError(
-      `The backup is of cluster ${opened.folder.cluster}, and this is ${cluster}. To continue that cluster, create its nodes with: catenary cluster init DIRECTORY --restore ${directory}`
-    )
-  }
-  if (chosen == null) {
-    await checkNotOvertaken({ ...restoring, runs: opened })
-  }
-  const state = await currentCatalog(client, cluster, signal)
-  const runs = chosen == null ? await runToRecover(opened, state, options.streams) : opened
-  if (chosen == null && predatesRestore(runs.chosen, state) && await isOfWholeCluster(opened, state)) {
-    await checkContinued({ ...restoring, runs }, state)
-  }
-  const known = await describeRun(runs, opened.chosen)
+  const report = await carryOut(restoring, targets)
+  const isWorthBackup = report.streams.some(({ action, recovery }) => action !== 'complete' || recovery != null)
 
-  return withTrueMoment(await restoreInPlace({ ...restoring, runs }, state, known, directory))
+  return isWorthBackup ? { ...report, backup: await backUpAgain(restoring, directory) } : report
 }
 
-type RunDescription = Pick<RestorePlan, 'run' | 'torn' | 'newer'>
+function runWithoutStreams (run: number, state: CatalogState, directory: string): InvalidArgumentError {
+  const awaited = [...awaitedRuns(state)]
+  const recorded = awaited.length === 0
+    ? 'No stream waits for a run'
+    : `The streams wait for run ${awaited.join(' or ')}`
 
-/** Describes the chosen run. @param newest - the run that the caller has named, or else the newest one */
-async function describeRun (runs: Runs, newest: Manifest): Promise<RunDescription> {
-  const { run, torn: reason } = runs.chosen
-  const lacks = run === newest.run ? [] : lackedBy({ ...newest, holes: holesOf(newest.streams) })
-  const consistent = reason == null ? undefined : await runs.find(one => one.torn == null && one.missing == null)
-
-  return {
-    run,
-    ...reason == null ? {} : { torn: { reason, consistentRun: consistent?.run } },
-    ...lacks.length === 0 ? {} : { newer: { run: newest.run, lacks } }
-  }
+  return new InvalidArgumentError(
+    `Nothing was restored, because --run needs --stream. ${recorded}. To restore the whole cluster from run ${run}, create new nodes: catenary cluster init DIRECTORY --restore ${directory} --run ${run}`
+  )
 }
 
-/** Removes the moment from the report of a restore that lacks something. */
-function withTrueMoment (report: RestoreReport): RestoreReport {
-  const isComplete = report.skipped.length === 0 && report.streams.every(({ missing }) => missing.length === 0)
-
-  return isComplete ? report : { ...report, moment: undefined }
-}
-
-/**
- * Refuses a run that the former nodes have added after the catalog was restored. The catalog lacks the run's new
- * streams and erasures, and an interrupted restore has taken other streams from an earlier run.
- */
-async function checkNotOvertaken ({ client, runs: { folder, chosen }, signal }: Restoring): Promise<void> {
-  const catalog = await client.openPartition(folder.cluster, { signal })
-  const recoveries = await catalog.recoveries({ signal })
-  const last = recoveries.at(-1)
-  // The backups of the real cluster are meant to continue during a drill.
-  if (last == null || client.trustKeys?.includes(last.key) === true) {
-    return
-  }
-  if (timelineOf(chosen.catalog) === recoveries.at(-2)?.id && chosen.catalog.end > last.cut) {
-    throw new InvalidArgumentError(
-      `Nothing was restored, because run ${chosen.run} was made of the former nodes after these nodes were created. Stop the former nodes and their standby, and start again with cluster init --restore. If applications have already written to these nodes, choose a run with --run instead. Streams that were created meanwhile are then missing, and transactions may be incomplete`
-    )
-  }
-}
-
-/** Restores the streams of the backup's own cluster, with their ids. @param known - describes the chosen run */
-async function restoreInPlace (
-  restoring: Restoring,
-  state: CatalogState,
-  known: RunDescription,
-  directory: string
-): Promise<RestoreReport> {
-  const { client, runs, archive, options, signal } = restoring
-  const { cluster } = runs.folder
-  const { onPlan } = options
-
+async function carryOut (restoring: Restoring, { targets, skipped: refused }: Targets): Promise<RestoreReport> {
+  const { client, folder: { cluster }, archive, options, signal } = restoring
   if (archive != null) {
     await checkMarker(archive, { format: 'archive', cluster, signal })
     if (options.takeOver !== true) {
@@ -181,28 +148,15 @@ async function restoreInPlace (
   const recoverer = new StageRecoverer(restoring)
   const stages: StagePlan[] = []
   try {
-    for await (const stage of planRestore(restoring, state)) {
-      const { steps, skipped, added, unknown, later } = stage
-      if (steps.length > 0) {
-        await onPlan?.({
-          ...known,
-          moment: skipped.length === 0 ? await runs.moment(sourcesOf([...stages, stage])) : undefined,
-          streams: steps.map(({ planned }) => planned),
-          skipped,
-          unknown: unknown.map(({ name, stream }) => ({ name, stream })),
-          ...later === 0 ? {} : { later }
-        })
+    for await (const stage of planRestore(restoring, targets)) {
+      const isFirstChange = stages.every(({ steps }) => steps.length === 0)
+      stages.push(stage)
+      if (stage.steps.length > 0) {
+        await options.onPlan?.(await planOf(restoring, { ...stage, skipped: [...refused, ...stage.skipped] }))
       }
       // The archive is taken over once, after the first plan that the caller has seen.
-      const isFirstChange = stages.every(({ steps }) => steps.length === 0) && (steps.length > 0 || later === 0)
-      if (archive != null && isFirstChange) {
+      if (archive != null && isFirstChange && stage.steps.length > 0) {
         await takeOver(client, archive, signal)
-      }
-      stages.push(stage)
-      // Added partitions enter the catalog before any recovery, because the recoveries' seals state the new number of
-      // partitions.
-      for (const partition of added) {
-        await client.recoverer.bringBack(partition, undefined, signal)
       }
       await recoverer.recover(stage)
     }
@@ -210,46 +164,89 @@ async function restoreInPlace (
     await recoverer.completed().catch(() => {/* the first error is reported */})
     throw err
   }
-  const done = await recoverer.completed()
-  const purged = new Set(stages.flatMap(stage => [...stage.purged]))
-  const report = {
-    ...known,
-    moment: await runs.moment(sourcesOf(stages)),
-    maySkip: stages.flatMap(({ steps }) => steps).filter(step => step.planned.maySkip).map(step => step.planned.name),
-    streams: [...done.streams, ...stages.flatMap(({ repeated }) => repeated)].sort((a, b) => a.name < b.name ? -1 : 1),
-    skipped: [...stages, done].flatMap(({ skipped }) => skipped),
-    damage: done.damage
-  }
 
-  if (report.streams.every(({ recovery }) => recovery == null)) {
-    return report
-  }
-  // The cluster isn't backed up again yet. The new run would lack the streams that are still purged, and a repeated
-  // restore looks for them in the newest run.
-  if (report.skipped.some(({ name }) => purged.has(name))) {
-    return { ...report, backup: { omitted: 'first repeat the restore, because purged streams were skipped' } }
-  }
+  const { streams, damage, skipped: failed } = await recoverer.completed()
+  const done = new Set(streams.map(({ stream }) => stream))
+  const { streams: planned, ...report } = await planOf(restoring, {
+    steps: stages.flatMap(({ steps }) => steps).filter(({ target }) => done.has(target.stream)),
+    skipped: [...refused, ...stages.flatMap(({ skipped }) => skipped), ...failed],
+    leftOut: stages.flatMap(({ leftOut }) => leftOut),
+    later: 0
+  })
 
-  return { ...report, backup: await backUpAgain(restoring, directory) }
+  return {
+    ...report,
+    moment: streams.every(({ missing }) => missing.length === 0) ? report.moment : undefined,
+    maySkip: planned.filter(({ maySkip }) => maySkip).map(({ name }) => name),
+    streams: streams.toSorted((a, b) => a.name < b.name ? -1 : 1),
+    damage
+  }
 }
 
-function sourcesOf (stages: readonly StagePlan[]): Array<Found | undefined> {
-  return stages.flatMap(({ steps }) => steps.map(({ found }) => found))
+/** Describes steps for the caller. */
+async function planOf (
+  restoring: Restoring,
+  { steps, skipped, leftOut, later }: Omit<StagePlan, 'changes'>
+): Promise<RestorePlan> {
+  const restored = steps.filter(({ target }) => target.task !== 'repair')
+  const [runs] = restored.map(({ target }) => target.runs).sort((a, b) => b.chosen.run - a.chosen.run)
+  const reason = runs?.chosen.torn
+  const consistent = reason == null ? undefined : await runs?.find(run => run.torn == null && run.missing == null)
+
+  return {
+    run: runs?.chosen.run,
+    moment: skipped.length === 0 ? await runs?.moment(restored.map(({ found }) => found)) : undefined,
+    streams: steps.map(({ planned }) => planned),
+    skipped,
+    leftOut,
+    formerLists: await formerListsOf(restoring, steps),
+    ...reason == null ? {} : { torn: { reason, consistentRun: consistent?.run } },
+    ...later === 0 ? {} : { later }
+  }
+}
+
+async function formerListsOf ({ catalogOf }: Restoring, steps: readonly Step[]): Promise<FormerLists[]> {
+  const former: FormerLists[] = []
+  for (const { target: { name, stream, task, partOf: whole }, found } of steps) {
+    if (task === 'return' && name === whole && found != null) {
+      const { writers = [], readers = [], admins = [] } = partOf(await catalogOf(found.manifest), access).lists
+        .get(stream) ?? {}
+      former.push({ name, writers, readers, admins })
+    }
+  }
+
+  return former
 }
 
 /**
  * Backs the cluster up after its recoveries, so that a later restore starts from the recovered streams, and not from
  * their state before the recoveries. It deletes no earlier run.
  */
-async function backUpAgain (
-  { client, signal }: Restoring,
-  directory: string
-): Promise<NonNullable<RestoreReport['backup']>> {
+async function backUpAgain (restoring: Restoring, directory: string): Promise<NonNullable<RestoreReport['backup']>> {
+  const { client, signal } = restoring
   try {
+    const omitted = await whyNoBackup(restoring)
+    if (omitted != null) {
+      return { omitted }
+    }
     const { run } = await backup(client, directory, { keep: Number.MAX_SAFE_INTEGER, signal })
     return { run }
   } catch (err) {
     signal.throwIfAborted()
     return { omitted: (err as Error).message }
   }
+}
+
+async function whyNoBackup ({ client, state, folder, signal }: Restoring): Promise<string | undefined> {
+  await applyNew(await client.openPartition(state.cluster, { signal }), state, signal)
+  const waiting = namedStreams(state).find(({ stream }) => partOf(state, restores).has(stream))
+  if (waiting != null) {
+    return `${waiting.name} still waits for its restore, so the run would be incomplete`
+  }
+  const newest = await folder.manifest()
+  const isOfFormerNodes = newest.catalog.end <= (partOf(state, members).restoredAt ?? 0)
+
+  return isOfFormerNodes && whyRunIsCutOff(newest, state) != null
+    ? `run ${newest.run} has later records. You can start again with cluster init --restore --run ${newest.run}, until you back up this cluster`
+    : undefined
 }

@@ -1,7 +1,8 @@
 /** Finds streams in the runs of a backup. */
 import { InvalidArgumentError, InvalidBackupError } from '../../../base/errors.js'
-import { holesOf, isComplete } from '../folder/manifest.js'
+import { holesOf, isComplete, recordedRunOf } from '../folder/manifest.js'
 import type { StreamId } from '../../../chain/index.js'
+import type { RecordedRun } from '../../../chain/pb/descriptor.pb.js'
 import type { BackupFolder } from '../folder/backup-folder.js'
 import type { BackedUpStream, Manifest } from '../folder/manifest.js'
 
@@ -41,6 +42,20 @@ export class Runs {
   /** Returns the same runs, with another one chosen. */
   choose (manifest: Manifest): Runs {
     return new Runs(this.folder, manifest, this.numbers, this.loaded)
+  }
+
+  /** Chooses the run that the catalog has recorded. @throws {InvalidBackupError} unless the backup has that very run */
+  async chooseRecorded ({ number, hash, moment }: RecordedRun): Promise<Runs> {
+    const manifest = await this.#manifest(number)
+    if (manifest == null || recordedRunOf(manifest).hash !== hash) {
+      const time = new Date(moment / 1000).toISOString()
+      const problem = manifest == null ? 'lacks that run, or its manifest is damaged' : `has another run ${number}`
+      throw new InvalidBackupError(
+        `Nothing was restored, because streams wait for run ${number} of ${time}, and ${this.folder.path} ${problem}. Pass the backup with which the restore began, or choose another run with --stream NAME --run N`
+      )
+    }
+
+    return this.choose(manifest)
   }
 
   /** Returns the newest run up to the number `last` that fulfills a condition. It skips damaged manifests. */

@@ -1,6 +1,6 @@
 /** Orders the streams of a whole cluster, so that a restore first makes those writable that applications wait for. */
 import { parentOf } from '../../../chain/index.js'
-import type { NamedStream } from '../../../cluster/state/streams.js'
+import type { StreamId } from '../../../chain/index.js'
 import type { Manifest } from '../folder/manifest.js'
 
 /** Up to this many streams are restored in one stage, because stages would only save seconds. */
@@ -10,7 +10,11 @@ const BUSY_MS = 10_000
 /** the number of further streams that the second stage takes, in the order of their last writes */
 const RECENT_STREAMS = 32
 
-type Staged = Pick<NamedStream, 'name' | 'stream'> & { readonly genesis: Pick<NamedStream['genesis'], 'partitionOf'> }
+interface Staged {
+  readonly name: string
+  readonly stream: StreamId
+  readonly partitionOf: StreamId | undefined
+}
 
 /**
  * Divides streams into up to three stages. A partition is always in the same stage as its internal streams.
@@ -34,7 +38,7 @@ export function stagesOf<S extends Staged> (all: readonly S[], run: Pick<Manifes
     return [[...all]]
   }
   const timeOf = (stream: S): number => times.get(ownerOf(stream)) ?? 0
-  const wholeOf = ({ genesis, stream }: S): string => genesis.partitionOf ?? stream
+  const wholeOf = ({ partitionOf, stream }: S): string => partitionOf ?? stream
   const sorted = all.toSorted((a, b) => timeOf(b) - timeOf(a))
   const busy = sorted.filter(stream => timeOf(stream) >= timeOf(sorted[0]!) - BUSY_MS)
   const wholes = new Set(busy.map(wholeOf))

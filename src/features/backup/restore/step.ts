@@ -1,18 +1,32 @@
+/** Finds out what a restore has to do for one stream, and from which sources. It changes nothing. */
+import { mayTrimBefore } from '../../../actors/sealed/retention.js'
+import { InvalidArgumentError, InvalidBackupError, StreamUnavailableError } from '../../../base/errors.js'
+import { fromBase64, kindOf, namedBySeal, partitionCountOf, totalsAfter } from '../../../chain/index.js'
+import { partOf } from '../../../cluster/state/catalog-state.js'
+import { partitionCount } from '../../../cluster/state/partitions.js'
+import { recoveries } from '../../../cluster/state/recoveries.js'
+import { streams } from '../../../cluster/state/streams.js'
+import { segmentsOf, verifySegment } from '../sources/backed-up-frames.js'
+import { backupSource } from '../sources/backup-source.js'
+import { hasCoordinators } from '../sources/catalog-replay.js'
+import { archivedPartOf, erasedSince, openInArchive } from './attach-archive.js'
+import { whyCutOff } from './choose-run.js'
 import type { Settings, Signer } from '../../../chain/index.js'
-import type { RecoveryPlan, SigningOptions } from '../../../client/admin/recover.js'
+import type { RecoveryPlan } from '../../../client/admin/recover.js'
 import type { RecoverySource } from '../../../client/admin/stream-source.js'
-import type { ArchiveSource } from '../sources/archive-source.js'
+import type { ArchiveStep } from './attach-archive.js'
 import type { Found } from './runs.js'
-import type { PlannedStream } from './types.js'
+import type { Target } from './targets.js'
+import type { PlannedStream, Restoring } from './types.js'
 
-/** What a restore has to do for one stream, and from which sources. */
 export interface Step {
+  readonly target: Target
   readonly planned: PlannedStream
   readonly plan: RecoveryPlan
   readonly found: Found | undefined
-  /**
-   * the sources that serve the stream's segments: one for the backup and one for the archive, if they have the stream
-   */
+  /** the stream in a newer run that a recovery has cut off. That run may still have old segments that no node has */
+  readonly cutOff: Found | undefined
+  /** the sources of the stream's segments: one for the backup and one for the archive, if they have the stream */
   readonly backups: readonly RecoverySource[]
   /** the stream's segments in the archive; undefined unless the restore uses an archive for this stream */
   readonly archive: ArchiveStep | undefined
@@ -20,12 +34,205 @@ export interface Step {
   readonly settings: Settings
   /** the key that signs the recovery; undefined for the client's key */
   readonly signer: Signer | undefined
-  /** the recoveries in the restored chain; undefined if the catalog lists the same ones */
-  readonly earlier: SigningOptions['earlier']
 }
 
-export interface ArchiveStep {
-  readonly source: ArchiveSource
-  /** returns true if the backup has the segment with this number */
-  readonly backupHas: (number: number) => boolean
+/** Returns undefined if the stream is intact. @throws {CatenaryError} with the reason why it can't be restored */
+export async function stepOf (restoring: Restoring, target: Target): Promise<Step | undefined> {
+  const { client, surveyor, options: { acceptLoss, recoveryKeys = [] }, signal } = restoring
+  const { name, stream, partOf, task, change } = target
+  const { found, cutOff } = await findInRuns(restoring, target)
+  const genesisBytes = change === 'return' ? fromBase64(found!.backedUp.genesis) : undefined
+  const survey = await surveyor.survey(stream, signal, genesisBytes)
+  const backup = found && await openInBackup(target, found)
+  // The archive isn't used for a purged stream, because its objects are being deleted.
+  const inBackup = { isRepair: task === 'repair', found, backup }
+  const archive = task === 'return' ? undefined : await openInArchive(restoring, survey, inBackup)
+  const backups = [backup, archive?.source].filter(source => source != null)
+  const plan = await client.recoverer.plan(survey, backups, signal)
+  if (task !== 'repair') {
+    checkEndsWithRun(plan, found, backup)
+  } else if (archive == null && acceptLoss !== true) {
+    checkKeepsArchived(plan)
+  }
+
+  const action = task === 'repair' ? repairOf(plan) : task
+  const erased = archive == null ? [] : await erasedSince(plan, archive.source)
+  if (action === 'complete' && erased.length === 0 && !await lacksSegments(restoring, plan)) {
+    return undefined
+  }
+  const settings = nextSettings(restoring, plan)
+  const planned = {
+    name,
+    stream,
+    partOf,
+    action,
+    run: (found ?? cutOff)?.manifest.run,
+    cut: plan.cut.height,
+    trimmedBytes: found == null ? 0 : await trimmedOf(restoring, found, archive, settings),
+    archived: archive == null ? 0 : (await archivedPartOf(plan, archive)).segments,
+    erased,
+    ...action === 'complete' ? { mayTear: false, maySkip: false } : risksOf(restoring, target, found)
+  }
+  const named = plan.cut.segment.descriptor.recoveryKeys ?? []
+  const signer = recoveryKeys.find(({ peerId }) => named.includes(peerId)) ?? recoveryKeys[0]
+
+  return { target, planned, plan, found, cutOff, backups, archive, settings, signer }
+}
+
+function repairOf ({ needs }: RecoveryPlan): PlannedStream['action'] {
+  return needs === 'nothing' ? 'complete' : 'recover'
+}
+
+/**
+ * Finds a stream in its run, or else in the newest earlier run that has it. A repair passes over the runs that a
+ * recovery has cut off.
+ *
+ * @throws {InvalidArgumentError} if the stream has another history in the run than in the catalog
+ */
+async function findInRuns (
+  { state, options }: Restoring,
+  { name, stream, task, runs }: Target
+): Promise<Pick<Step, 'found' | 'cutOff'>> {
+  const listed = partOf(state, recoveries).get(stream)?.all ?? []
+  let cutOff: Found | undefined
+  // The search for a stream that backups omit would read the manifests of all runs.
+  for await (const found of kindOf(name).backup === 'omit' ? [] : runs.with(stream)) {
+    const unlisted = found.backedUp.recoveries?.find(({ id }) => listed.every(other => other.id !== id))
+    const reason = whyCutOff(found, state) ??
+      (unlisted &&
+        `the catalog doesn't list its recovery ${unlisted.id}. Choose an earlier run with --stream and --run`)
+    if (reason == null) {
+      return { found, cutOff }
+    }
+    if (task !== 'repair' || options.run != null) {
+      throw new InvalidArgumentError(reason)
+    }
+    cutOff ??= found
+  }
+
+  return { found: undefined, cutOff }
+}
+
+/** @throws {InvalidArgumentError} if the stream's last files are damaged, naming the newest run where they aren't */
+async function openInBackup ({ name, stream, runs }: Target, { manifest, backedUp }: Found): Promise<RecoverySource> {
+  try {
+    return await backupSource(runs.folder, backedUp)
+  } catch (err) {
+    if (!(err instanceof InvalidBackupError)) {
+      throw err
+    }
+    let advice = 'No earlier run of it is intact'
+    for await (const earlier of runs.with(stream)) {
+      const { run } = earlier.manifest
+      if (run < manifest.run && await backupSource(runs.folder, earlier.backedUp).then(() => true, () => false)) {
+        advice = `Its newest intact run is ${run}: pass --stream ${name} --run ${run}`
+        break
+      }
+    }
+    throw new InvalidArgumentError(`${err.message}. ${advice}`, { cause: err })
+  }
+}
+
+/** @throws {StreamUnavailableError} if nodes have more of a waiting stream than its run */
+function checkEndsWithRun (plan: RecoveryPlan, found: Found | undefined, backup: RecoverySource | undefined): void {
+  const { name, stream, needs, cut } = plan
+  const sealFrame = backup?.newest?.sealFrame
+  const lastSegment = sealFrame && namedBySeal(stream, sealFrame)
+  const end = Math.max(found?.backedUp.end ?? 0, lastSegment?.descriptor.baseHeight ?? 0)
+  if ((needs === 'signing' || cut.isLocked) && cut.height > end) {
+    throw new StreamUnavailableError(
+      name,
+      [],
+      ['nodes have later records than its run, which they are still deleting after a purge, or have got from a later run']
+    )
+  }
+}
+
+/** @throws {InvalidArgumentError} if the recovery would cut off segments that the catalog lists as archived */
+function checkKeepsArchived ({ needs, cut, archivedBelow }: RecoveryPlan): void {
+  if (needs === 'signing' && cut.segment.descriptor.number < archivedBelow) {
+    throw new InvalidArgumentError(
+      'the archive has later segments of it than the backup and the nodes. To keep them, pass --archive. To cut them off permanently, pass --accept-loss'
+    )
+  }
+}
+
+async function lacksSegments ({ client, signal }: Restoring, { stream, members, cut }: RecoveryPlan): Promise<boolean> {
+  if (cut.isLocked && members.every(member => cut.copies.get(member)?.certificate == null)) {
+    return true
+  }
+
+  return (await client.recoverer.missing(await client.openPartition(stream, { signal }), signal)).length > 0
+}
+
+/** Returns the settings with which a stream continues. */
+function nextSettings ({ state, options }: Restoring, { name, stream, needs, cut }: RecoveryPlan): Settings {
+  let { settings } = cut.segment.descriptor
+  if (options.retention === false && needs === 'signing' && kindOf(name).backup === 'copy') {
+    const { retention: _, ...others } = settings
+    settings = others
+  }
+  const part = partOf(state, streams)
+  const named = part.byId.get(stream)
+  const partitions = named == null ? 1 : partitionCount(part, named)
+  if (partitions <= partitionCountOf(settings)) {
+    return settings
+  }
+  // Partitions were added after the run, so the recovery's seal becomes their fence. A stream with a key index can't
+  // get more partitions, so an admin must have turned off the index, and the settings that need it.
+  const { keyIndex: _, placedKeys: __, compact: ___, indexedHeaders: ____, ...plain } = settings
+
+  return { ...plain, partitions }
+}
+
+/** Returns what can go wrong because a stream continues from another moment than the other streams. */
+function risksOf (
+  { state }: Restoring,
+  { name, task, change, runs: { chosen } }: Target,
+  found: Found | undefined
+): Pick<PlannedStream, 'mayTear' | 'maySkip'> {
+  const isOfOtherRun = chosen.missing?.includes(name) === true || (found != null && found.manifest.run !== chosen.run)
+  const isOfOtherMoment = task !== 'restore' || change != null || isOfOtherRun
+
+  return {
+    mayTear: isOfOtherMoment && hasCoordinators(state),
+    maySkip: kindOf(name).holds === 'data' && (isOfOtherMoment || chosen.isFromData === true)
+  }
+}
+
+/** Returns the size of the segments that the stream's retention will trim immediately, in bytes. */
+async function trimmedOf (
+  { client, folder }: Restoring,
+  { backedUp }: Found,
+  archive: ArchiveStep | undefined,
+  { retention }: Settings
+): Promise<number> {
+  const segments = retention == null ? [] : await segmentsOf(folder, backedUp)
+  const last = segments.at(-1)
+  if (retention == null || last == null) {
+    return 0
+  }
+  let lastBytes = 0
+  if (!last.isLost) {
+    await verifySegment(folder, await folder.files(backedUp.id), last, backedUp, bytes => {
+      lastBytes += bytes
+    })
+  }
+  const descriptors = segments.map(({ descriptor }) => descriptor)
+  const after = () => archive?.source.numbered(backedUp.firstSegment + descriptors.length)?.descriptor
+  for (let next = after(); next != null; next = after()) {
+    descriptors.push(next)
+    lastBytes = 0
+  }
+  const starts = descriptors.map(({ baseBytes = 0, baseFull = 0, baseTimestamp }) => ({
+    baseBytes,
+    baseFull,
+    baseTimestamp
+  }))
+  // The last segment is sealed by the restore, so it ends at the present time.
+  const now = client.recoverer.nowMicros
+  const end = { ...totalsAfter(descriptors.at(-1)!, lastBytes, false), baseTimestamp: now }
+  const kept = [...starts, end].findLast(start => mayTrimBefore(start, end, retention, now))
+
+  return kept == null ? 0 : kept.baseBytes - starts[0]!.baseBytes
 }

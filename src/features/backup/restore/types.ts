@@ -1,29 +1,29 @@
 import type { ObjectStore } from '../../archive/store/object-store.js'
-import type { Height, HeightRange, Recovery, Signer, StreamId } from '../../../chain/index.js'
+import type { Height, HeightRange, Recovery, Settings, Signer, StreamId } from '../../../chain/index.js'
 import type { Recoverer } from '../../../client/admin/recover.js'
 import type { CoreClient } from '../../../client/core-client.js'
-import type { Runs } from './runs.js'
+import type { CatalogState } from '../../../cluster/state/catalog-state.js'
+import type { BackupFolder } from '../folder/backup-folder.js'
+import type { Manifest } from '../folder/manifest.js'
 
 export interface RestoreOptions {
   /**
-   * The number of the run. A stream that this run lacks is taken from an earlier run, so groups and pipelines may skip
-   * work: see `maySkip`.
+   * The number of the run from which the `streams` are taken. It replaces the recorded run of a stream that still waits
+   * for its restore. It can't be used without `streams`.
    *
-   * @default the newest run that has all streams, or all that `streams` names. A running cluster's damaged streams each
-   *   come from the newest run that has them
+   * @default the recorded run. For a purged stream, the newest run that has all its parts
    */
   readonly run?: number
   /**
    * names or ids of the streams to restore, with their groups and pipelines. A purged stream is only restored if it is
    * named here
    *
-   * @default all streams of the cluster that have lost a majority of their shards, or some of their segments
+   * @default all streams that wait for a restore, or have lost a majority of their copies or some of their segments
    */
   readonly streams?: readonly string[]
   /**
    * The URL or the directory of the cluster's archive, which all nodes must have as their `archive`. The cluster takes
-   * the archive over. Archived segments stay there, and streams also keep the archived segments that are newer than the
-   * backup.
+   * the archive over. Archived segments stay there.
    *
    * @default none
    */
@@ -42,23 +42,20 @@ export interface RestoreOptions {
    */
   readonly acceptErased?: boolean | undefined
   /**
-   * The names or ids of streams that keep all their archived segments, even if the cluster then has only some records
-   * of a transaction. Use it for input that can't be repeated. Other streams end before the first segment with a record
-   * of a transaction that the backup lacks.
-   *
-   * @default none
+   * Accepts that the restored streams lack records that the archive has. The objects of these records stay in the
+   * archive: see `leftOut` in the plan. @default false
    */
-  readonly acceptTorn?: readonly string[] | undefined
+  readonly acceptLoss?: boolean | undefined
   /**
    * The keys that sign the recoveries. For each stream, the restore uses the first of these keys that is one of the
    * stream's recovery keys. @default the client's key
    */
   readonly recoveryKeys?: readonly Signer[] | undefined
   /**
-   * Removes the retention of the recovered streams, which would otherwise trim the blocks that are too old by now.
-   * @default false
+   * If false, the recovered streams lose their retention, which would trim the records that are too old by now.
+   * @default true
    */
-  readonly keepAll?: boolean | undefined
+  readonly retention?: boolean
   /**
    * A recovery leaves a gap in the heights, so that no lost block's height is used again. This option adds the given
    * number of heights to that gap. @default 0
@@ -67,8 +64,8 @@ export interface RestoreOptions {
   /** most bytes to read from the backup per second @default unlimited */
   readonly bytesPerSecond?: number | undefined
   /**
-   * Is called before anything changes, and may throw to stop the restore. It isn't called for copies, or if there is
-   * nothing to do. If the restore has several stages, it is called before each of them.
+   * Is called before anything changes, and may throw to stop the restore. It isn't called if there is nothing to
+   * do. If the restore has several stages, it is called before each of them.
    */
   readonly onPlan?: ((plan: RestorePlan) => void | Promise<void>) | undefined
   readonly onProgress?: ((progress: RestoreProgress) => void) | undefined
@@ -88,13 +85,14 @@ export interface StreamPart {
 export interface PlannedStream extends StreamPart {
   /**
    * What the restore does with the stream:
-   * - `recover`: its last segment has lost a majority of its shards, so a recovery key seals that segment;
-   * - `return`: it was purged, so it is added to the catalog again, and then recovered;
-   * - `add`: it is a partition that was added after the backup, so it is added to the catalog, and then recovered. It
-   *   is empty if `cut` is 0;
+   * - `restore`: it was lost with its cluster, and continues where its run ends;
+   * - `return`: it was purged, so it is added to the catalog again, and continues where its run ends;
+   * - `recover`: its last segment has lost a majority of its copies, so it continues with the most that any source has;
    * - `complete`: it only gets the segments that no node has.
+   *
+   * The last two are repairs. They also finish a restore that was interrupted after the stream's recovery.
    */
-  readonly action: 'recover' | 'return' | 'add' | 'complete'
+  readonly action: 'restore' | 'return' | 'recover' | 'complete'
   /**
    * The number of the run from which the stream is restored. It is undefined if no run has the stream, which then only
    * keeps the blocks that the nodes still have.
@@ -106,11 +104,6 @@ export interface PlannedStream extends StreamPart {
   readonly trimmedBytes: number
   /** number of its segments that stay in the archive */
   readonly archived: number
-  /**
-   * the number of archived blocks after `cut` that are left out, because their segments have records of transactions
-   * from after the backup, or follow such a segment
-   */
-  readonly cutOff: number
   /**
    * True if this stream may have the records of a transaction while other streams lack theirs, or the reverse, because
    * the streams are restored to different moments.
@@ -131,15 +124,27 @@ export interface SkippedStream {
   readonly reason: string
 }
 
+/** The records of a partition that the archive has from after the restored run. */
+export interface LaterRecords extends Pick<StreamPart, 'name' | 'stream'> {
+  /** false if the partition was created after the newest run, so that the restored cluster doesn't know it */
+  readonly isRestored: boolean
+  /** the number of these records, including erased ones */
+  readonly records: number
+  /** a command line for a POSIX shell that appends these records again after the restore */
+  readonly command: string
+}
+
+/** The peer ids that a purged stream has listed in its run. It doesn't get these permissions back. */
+export interface FormerLists extends Pick<StreamPart, 'name'>, Pick<Settings, 'writers' | 'readers' | 'admins'> {}
+
 export interface RestorePlan {
-  readonly run: number
+  /** the number of the restored run; undefined if streams are only repaired */
+  readonly run: number | undefined
   /**
    * The restored streams have everything that was acknowledged before this time. It is undefined if no such time is
-   * known: if a run has a hole, a stream is in no run or is skipped, or only stopped nodes were backed up.
+   * known: if a run has a hole, a stream is skipped, only stopped nodes were backed up, or `run` is undefined.
    */
   readonly moment: Date | undefined
-  /** Is set if the restore has passed over the newest run: its number, and the streams and heights that it lacks. */
-  readonly newer?: { readonly run: number, readonly lacks: readonly string[] } | undefined
   readonly streams: readonly PlannedStream[]
   readonly skipped: readonly SkippedStream[]
   /**
@@ -149,8 +154,9 @@ export interface RestorePlan {
   readonly torn?: { readonly reason: string, readonly consistentRun: number | undefined } | undefined
   /** the number of partitions and internal streams that later stages will plan; absent in the last stage */
   readonly later?: number
-  /** the archived streams that the catalog lacks, and that aren't restored */
-  readonly unknown: ReadonlyArray<Pick<StreamPart, 'name' | 'stream'>>
+  /** the archived records that aren't restored */
+  readonly leftOut: readonly LaterRecords[]
+  readonly formerLists: readonly FormerLists[]
 }
 
 export interface RestoreProgress {
@@ -162,17 +168,15 @@ export interface RestoreProgress {
 }
 
 export interface RestoredStream extends StreamPart {
-  /** its last recovery; undefined for a copy, and for a stream that needed none */
+  readonly action: PlannedStream['action']
+  /** its last recovery; undefined if it has had none */
   readonly recovery: Recovery | undefined
   /** the heights of segments that neither a node, the archive nor the backup has intact. Reads of them fail */
   readonly missing: readonly HeightRange[]
 }
 
-export interface RestoreReport extends Omit<RestorePlan, 'streams' | 'unknown' | 'later'> {
-  /**
-   * the restored streams, including those of groups and pipelines, and those that an interrupted earlier call has
-   * restored
-   */
+export interface RestoreReport extends Omit<RestorePlan, 'streams' | 'later'> {
+  /** the streams that this call has restored or repaired, including those of groups and pipelines */
   readonly streams: readonly RestoredStream[]
   /** the names of the streams that this call has restored, and for which {@link PlannedStream.maySkip} is true */
   readonly maySkip: readonly string[]
@@ -187,7 +191,11 @@ export interface Restoring {
   readonly client: CoreClient
   /** asks the members about all streams, so that the streams share one wait for members that are starting */
   readonly surveyor: Pick<Recoverer, 'expectStartingMembers' | 'survey' | 'missing'>
-  readonly runs: Runs
+  /** the catalog's state when the call began */
+  readonly state: CatalogState
+  readonly folder: BackupFolder
+  /** Returns the state of the catalog in a run. */
+  readonly catalogOf: (run: Manifest) => Promise<CatalogState>
   readonly archive: ObjectStore | undefined
   readonly options: RestoreOptions
   readonly signal: AbortSignal

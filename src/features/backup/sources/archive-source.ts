@@ -7,18 +7,8 @@ import { listSegment, listStream, sealNameOf } from '../../archive/store/layout.
 import { prevails, readSealPages } from '../../archive/store/seal-pages.js'
 import { ArchiveDamagedError, CatenaryError, UpgradeNeededError } from '../../../base/errors.js'
 import { groupBy } from '../../../base/group-by.js'
-import {
-  BlockKind,
-  decodeProducers,
-  firstSegment,
-  hashToId,
-  isCoordinatorProducer,
-  toHex,
-  namedBySeal,
-  partitionCountOf,
-  restOfFrame,
-  verifySeal
-} from '../../../chain/index.js'
+import { firstSegment, hashToId, namedBySeal, restOfFrame, verifySeal } from '../../../chain/index.js'
+import { without } from '../../../chain/heights.js'
 import { endOf, handedOver } from './segment-end.js'
 import type { SegmentObject } from '../../archive/store/layout.js'
 import type { ObjectStore } from '../../archive/store/object-store.js'
@@ -44,13 +34,10 @@ export interface ArchiveReaderOptions extends ForkOptions {
 export interface ArchiveSourceOptions extends ArchiveReaderOptions {
   /** the stream in the backup, whose history the archive has to continue; undefined if no run has it */
   readonly backup: RecoverySource | undefined
-  /** The number of the stream's partitions in the catalog. Segments from a time with more partitions are left out. */
-  readonly partitions: number
-  /**
-   * If this is set, the stream's history ends before the first segment that contains a record of a transaction at this
-   * height or above.
-   */
-  readonly transactionsEnd?: Height | undefined
+  /** the height after the stream's last block in the backup */
+  readonly end: Height
+  /** true if the stream must end where the backup ends, so that the archive's later segments are left out */
+  readonly endsWithBackup: boolean
   /** the blocks whose erasure is due in the catalog, ascending */
   readonly due: readonly HeightRange[]
   readonly signal: AbortSignal
@@ -60,16 +47,13 @@ export class ArchiveSource implements RecoverySource {
   readonly name: string
   newest: OpenProof | undefined
   damage: ArchiveDamagedError | undefined
+  /** the seals of the archived segments that are left out because of `endsWithBackup` */
+  laterSeals: readonly CertifiedSeal[] = []
   /**
-   * the height after the last archived segment that is left out because of `transactionsEnd`; 0 if no segment is left
-   * out
+   * The blocks of the backup's open segment that lack their data in an object of that segment, although the catalog has
+   * no erasure of them. The object may belong to a history that is left out, because all histories share these blocks.
    */
-  cutOffEnd: Height = 0
-  /**
-   * Only has entries if `transactionsEnd` leaves segments out. It then lists the blocks of the first omitted segment
-   * that the backup has, but whose data the archive lacks because they were erased after the backup.
-   */
-  #erasedBeforeCut: HeightRange[] = []
+  erasedInOpen: HeightRange[] = []
   readonly #options: ArchiveReaderOptions
   readonly #due: readonly HeightRange[]
   readonly #first: DescribedSegment
@@ -114,24 +98,17 @@ export class ArchiveSource implements RecoverySource {
   static async open (options: ArchiveSourceOptions): Promise<ArchiveSource> {
     const source = new ArchiveSource(options, options.due)
     await source.list()
-    const backedUp = await source.#follow(options.backup, options.signal)
-    if (options.transactionsEnd != null) {
-      await source.#endBeforeTransactions(options.transactionsEnd, backedUp)
+    const backedUp = await options.backup?.seals(0, Infinity, options.signal) ?? []
+    backedUp.forEach(seal => source.#add(seal))
+    await source.#findErasedInOpen(options.end)
+    await source.#followPages(async seal => await source.#endsOpen(seal))
+    await source.#followObjects()
+    if (options.endsWithBackup) {
+      source.laterSeals = source.#seals.splice(backedUp.length)
     }
-    await source.#endWithObject(options, backedUp)
+    await source.#endWithObject(options.backup, backedUp.length)
 
     return source
-  }
-
-  /** Returns a backup's seals, followed by the archive's that continue them. @throws {ArchiveUnavailableError} */
-  static async sealsAfter (
-    backup: Pick<StreamSource, 'seals'> | undefined,
-    options: ArchiveReaderOptions & { readonly signal: AbortSignal }
-  ): Promise<readonly CertifiedSeal[]> {
-    const source = new ArchiveSource(options, [])
-    await source.#follow(backup, options.signal)
-
-    return source.#seals
   }
 
   /** Lists the stream's objects again. */
@@ -161,9 +138,6 @@ export class ArchiveSource implements RecoverySource {
 
   /** Returns the blocks of a segment that lack their data, although the catalog has no erasure of them. */
   async notDue (number: number): Promise<HeightRange[]> {
-    if (number === this.#seals.length) {
-      return this.#erasedBeforeCut
-    }
     const opened = ((await this.#objectsOf(number))[0]?.form ?? 0) === 0 ? undefined : await this.#opened(number)
 
     return opened?.notDue(this.#due) ?? []
@@ -208,27 +182,23 @@ export class ArchiveSource implements RecoverySource {
     return open != null && await verifySeal(open, seal, this.#options.verify).then(() => true, onError) === true
   }
 
-  /**
-   * Adds the backup's seals, and the archive's verified seals that continue them. Returns the number of the backup's
-   * seals.
-   */
-  async #follow (backup: Pick<StreamSource, 'seals'> | undefined, signal: AbortSignal): Promise<number> {
-    const backedUp = await backup?.seals(0, Infinity, signal) ?? []
-    backedUp.forEach(seal => this.#add(seal))
-    await this.#followPages(async seal => await this.#endsOpen(seal))
-    await this.#followObjects()
-
-    return backedUp.length
+  async #findErasedInOpen (end: Height): Promise<void> {
+    const open = this.#open
+    const objects = open == null ? [] : await this.#objectsAt(open.descriptor.number)
+    for (const object of objects.filter(({ form }) => form > 0)) {
+      const opened = await unlessDamaged(this.#unlessForeign(object, open!))
+      this.erasedInOpen.push(...without(opened?.notDue(this.#due) ?? [], [{ from: end, to: Infinity }]))
+    }
   }
 
   async #followPages (accepts: (seal: CertifiedSeal) => boolean | Promise<boolean>): Promise<void> {
-    const { store, onFork, signal } = this.#options
+    const { store, onFork, follows, signal } = this.#options
     const open = this.#open
     if (open == null) {
       return
     }
     const from = { ...open, number: open.descriptor.number }
-    for await (const seals of readSealPages(store, from, { onFork, signal })) {
+    for await (const seals of readSealPages(store, from, { onFork, follows, signal })) {
       for (const seal of seals) {
         if (!await accepts(seal)) {
           return
@@ -244,10 +214,13 @@ export class ArchiveSource implements RecoverySource {
       let best: ArchivedSegment | undefined
       for (const object of await this.#objectsAt(open.descriptor.number)) {
         const opened = await unlessDamaged(this.#unlessForeign(object, open), errors)
-        if (opened != null && best != null && object.seal !== best.object.seal) {
+        if (opened == null || this.#options.follows?.(opened.seal, object.number) === false) {
+          continue
+        }
+        if (best != null && object.seal !== best.object.seal) {
           this.#options.onFork?.(object.number)
         }
-        best = opened != null && (best == null || prevails(opened, best)) ? opened : best
+        best = best == null || prevails(opened, best) ? opened : best
       }
       if (best == null) {
         this.damage = errors[0]
@@ -258,66 +231,15 @@ export class ArchiveSource implements RecoverySource {
   }
 
   /**
-   * Ends the stream's history before the first segment that contains a record of a transaction at the height `end` or
-   * above. A binary search finds that segment.
-   */
-  async #endBeforeTransactions (end: Height, backedUp: number): Promise<void> {
-    let low = backedUp
-    let high = this.#seals.length
-    for (let middle = high; low < high; middle = Math.ceil((low + high) / 2)) {
-      // A restored stream never ends with an unreadable segment, so if the segment before `middle` is unreadable, the
-      // search checks the nearest earlier segment that is readable.
-      let number = middle - 1
-      while (number >= low && await this.#valid(number) == null) {
-        number--
-      }
-      if (number >= low && await this.#hasTransaction(number, end, backedUp)) {
-        high = number
-      } else {
-        low = middle
-      }
-    }
-    if (low < this.#seals.length) {
-      this.cutOffEnd = this.#seals.at(-1)!.certificate.end
-      this.#erasedBeforeCut = (await this.notDue(backedUp))
-        .flatMap(({ from, to }) => from < end ? [{ from, to: Math.min(to, end) }] : [])
-      this.#seals.length = low
-    }
-  }
-
-  /**
-   * Returns true if a segment, or one before it, may contain a record of a transaction at the height `end` or above.
-   */
-  async #hasTransaction (number: number, end: Height, backedUp: number): Promise<boolean> {
-    const opened = await this.#valid(number)
-    if (opened == null) {
-      return true
-    }
-    for await (const frame of framesOf(opened, 0, this.#options.signal)) {
-      const producers = frame.kind === BlockKind.producers
-        ? [...frame.data()].flatMap(data => decodeProducers(data).producers)
-        : [{ id: toHex(frame.producer), height: frame.end - 1 }]
-      if (producers.some(({ id, height }) => height >= end && isCoordinatorProducer(id))) {
-        return true
-      }
-    }
-
-    // A segment usually ends with the table of all known producers, which covers earlier segments too. The last segment
-    // of a locked stream has no such table, so its predecessor is checked as well.
-    return opened.next == null && number > backedUp && await this.#hasTransaction(number - 1, end, backedUp)
-  }
-
-  /**
    * Drops seals from the end of the history until nodes could open the newest segment. For that, they need a valid
    * object of the segment before it. The seals that the backup has are never dropped.
    */
-  async #endWithObject ({ backup, partitions }: ArchiveSourceOptions, backedUp: number): Promise<void> {
+  async #endWithObject (backup: RecoverySource | undefined, backedUp: number): Promise<void> {
     for (let sealed = this.#seals.length; sealed > backedUp && this.newest == null; sealed--) {
       this.#seals.length = sealed
       const last = this.numbered(sealed) ?? this.numbered(sealed - 1)!
-      const { number, settings } = last.descriptor
-      if (partitionCountOf(settings) <= partitions && await this.#valid(sealed - 1) != null) {
-        this.newest = await this.#openProofAt(number, backedUp, backup?.newest)
+      if (await this.#valid(sealed - 1) != null) {
+        this.newest = await this.#openProofAt(last.descriptor.number, backedUp, backup?.newest)
       }
     }
     this.#seals.length = this.newest == null ? backedUp : this.#seals.length

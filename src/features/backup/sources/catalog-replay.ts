@@ -16,6 +16,7 @@ import {
   partOf
 } from '../../../cluster/state/catalog-state.js'
 import { erasures } from '../../../cluster/state/erasures.js'
+import { restores } from '../../../cluster/state/restores.js'
 import { streams } from '../../../cluster/state/streams.js'
 import { verifySignature } from '../../../transport/signatures.js'
 import { TRANSACTION_STREAMS } from '../../transactions/rules/coordinator-streams.js'
@@ -134,6 +135,11 @@ export function namedStreams (state: CatalogState): NamedStream[] {
 /** Returns the segment number below which all of a stream's segments are archived. */
 export function archivedBelowIn (state: CatalogState, stream: StreamId): number {
   return partOf(state, streams).byId.get(stream)?.archiving?.archivedBelow ?? 0
+}
+
+/** Returns the numbers of the runs from which streams still have to be restored. */
+export function awaitedRuns (state: CatalogState): Set<number> {
+  return new Set([...partOf(state, restores).values()].map(({ number }) => number))
 }
 
 /** Returns the streams that a backup copies. */

@@ -202,7 +202,7 @@ describe('an archive without a cluster', () => {
     }
     const { signal } = new AbortController()
     const options = { store, genesisBytes: signed.genesisBytes, verify: verifySignature, signal }
-    const restored = await ArchiveSource.open({ ...options, backup: undefined, partitions: 1, due: [] })
+    const restored = await ArchiveSource.open({ ...options, backup: undefined, end: 0, endsWithBackup: false, due: [] })
 
     expect(restored.numbered(7)!.segment).to.equal(later.segments[7]!.segment)
     expect(await heights(await open(), { from: 127 })).to.deep.equal([2])

@@ -1,0 +1,96 @@
+/**
+ * Finds the records that an archive has from after the restored run. A restore leaves them out, because the groups,
+ * transactions and catalog entries that belong to them are lost. Their objects stay, and can be appended again.
+ */
+import { inParallel } from '../../../base/in-parallel.js'
+import {
+  dataEndOfSeal,
+  decodeGenesis,
+  hashToId,
+  namedBySeal,
+  ownNameOf,
+  parseFrame,
+  recoveryOf,
+  wholeNameOf
+} from '../../../chain/index.js'
+import { partOf } from '../../../cluster/state/catalog-state.js'
+import { streams } from '../../../cluster/state/streams.js'
+import { unlessDamaged } from '../../archive/store/archived-segment.js'
+import { archivedIds, genesisInArchive } from '../offline/stored-streams.js'
+import { ArchiveSource } from '../sources/archive-source.js'
+import type { CertifiedSeal, Height, Settings } from '../../../chain/index.js'
+import type { Step } from './step.js'
+import type { LaterRecords, Restoring } from './types.js'
+
+const STREAMS_AT_ONCE = 8
+
+/** Returns the records that a step leaves in the archive. */
+export function laterRecordsOf ({ archive, found, settings }: Step): LaterRecords[] {
+  return archive == null ? [] : describe(archive.source, found?.backedUp.end ?? 0, settings, true)
+}
+
+/** Returns the records of the archived streams and partitions that the catalog doesn't know. */
+export async function recordsOfUnknownStreams (restoring: Restoring): Promise<LaterRecords[]> {
+  const { archive: store, folder: { verify }, state, signal } = restoring
+  if (store == null) {
+    return []
+  }
+  const { byId, purged } = partOf(state, streams)
+  const unknown = (await archivedIds(store, signal)).filter(stream => !byId.has(stream) && !purged.has(stream))
+  const found = await inParallel(unknown, STREAMS_AT_ONCE, async stream => {
+    const genesisBytes = await unlessDamaged(genesisInArchive(store, stream, { signal }))
+    if (genesisBytes == null) {
+      return []
+    }
+    const limits = { backup: undefined, end: 0, endsWithBackup: true, due: [] }
+    const source = await ArchiveSource.open({ store, genesisBytes, ...limits, verify, signal })
+    return describe(source, 0, decodeGenesis(genesisBytes).descriptor.settings, false)
+  })
+
+  return found.flat()
+}
+
+/** @param end - the height at which the stream ends in the restored run */
+function describe (source: ArchiveSource, end: Height, settings: Settings, isRestored: boolean): LaterRecords[] {
+  const seals = source.laterSeals
+  const [first] = seals
+  if (first == null) {
+    return []
+  }
+  const from = firstReadable(seals, end)
+  let records = 0
+  let start = from
+  for (const seal of seals) {
+    records += Math.max(0, dataEndOfSeal(parseFrame(seal.frameBytes)) - start)
+    start = Math.max(from, recoveryOf(seal)?.resumeAt ?? seal.certificate.end)
+  }
+  const { stream, segment, hash } = first.certificate
+  const name = ownNameOf(settings)
+  const seal = hashToId(hash)
+  const isOfRecords = settings.content === 'records'
+  const format = isOfRecords ? '--binary --encoded' : '--binary'
+  const command = [
+    `catenary read ${stream} --archive ${quoted(source.name)} --history ${segment}.${seal} --from ${from} ${format} |`,
+    `catenary append ${isRestored ? name : wholeNameOf(settings)} ${format}`,
+    ...isOfRecords ? [`--id later-${seal.slice(0, 12)}`] : [],
+    ...settings.requireSignatures === true ? ['--sign'] : []
+  ].join(' ')
+
+  return records === 0 ? [] : [{ name, stream, isRestored, records, command }]
+}
+
+/** Returns the first height from `end` on that this history has neither trimmed nor lost. */
+function firstReadable (seals: readonly CertifiedSeal[], end: Height): Height {
+  const recovery = recoveryOf(seals[0]!)
+  const resumeAt = recovery != null && recovery.cut < end ? recovery.resumeAt : 0
+  // The last two seals are examined, because the seal that locks a stream names no next segment.
+  const kept = seals.slice(-2).map(({ certificate, frameBytes }) =>
+    namedBySeal(certificate.stream, frameBytes)?.descriptor.firstKept?.height ?? 0
+  )
+
+  return Math.max(end, resumeAt, ...kept)
+}
+
+function quoted (word: string): string {
+  return /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`
+}

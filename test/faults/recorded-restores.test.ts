@@ -1,0 +1,280 @@
+/** A restore brings back the run that the catalog has recorded, whatever interrupts it, and however it is repeated. */
+import { expect } from 'chai'
+import { InvalidArgumentError, InvalidBackupError } from '../../src/base/errors.js'
+import { Recoverer } from '../../src/client/admin/recover.js'
+import { decodeManifest, encodeManifest } from '../../src/features/backup/folder/manifest.js'
+import { backup, listBackupRuns, restore } from '../../src/features/backup/index.js'
+import { collect } from '../client/support.js'
+import { eventually, failureOf } from '../cluster/eventually.js'
+import { mountStore } from '../cluster/memory-directory.js'
+import { runCommand, Sink } from '../cluster/run-command.js'
+import { RunningStandby } from '../cluster/running-standby.js'
+import { VirtualCluster } from '../cluster/virtual-cluster.js'
+import type { Client } from '../../src/api/surface.js'
+import type { RestoreOptions, RestoreReport } from '../../src/features/backup/index.js'
+import type { MemoryStore } from '../features/archive/memory-store.js'
+
+const BACKUP = '/virtual/recorded'
+const ARCHIVE = '/virtual/recorded-archive'
+const WITH_ARCHIVE = { archive: ARCHIVE, acceptLoss: true }
+/** the calls by which a restore changes the cluster */
+const STEPS = ['bringBack', 'chooseRun', 'recordArchived', 'record', 'serve', 'recordRestored'] as const
+
+/** A sink that keeps binary output. */
+class Pipe extends Sink {
+  readonly chunks: Uint8Array[] = []
+
+  override _write (chunk: Uint8Array, _encoding: string, done: () => void): void {
+    this.chunks.push(Uint8Array.from(chunk))
+    done()
+  }
+}
+
+describe('a recorded restore', () => {
+  let cluster: VirtualCluster
+  let client: Client
+  let store: MemoryStore
+  let unmounts: Array<() => void>
+
+  async function replace (run?: number): Promise<void> {
+    cluster = await cluster.replace(store, { hasArchive: true, run })
+    client = await cluster.operator()
+  }
+
+  /** Appends each value in a segment of its own. */
+  async function append (name: string, ...values: string[]): Promise<void> {
+    const stream = await client.openStream(name)
+    for (const value of values) {
+      await stream.append({ key: `key of ${value}`, value, headers: { tenant: 'north' } }, { sign: true })
+      await client.cluster.archive.flush({ stream: stream.id })
+    }
+  }
+
+  async function textsOf (name: string): Promise<string[]> {
+    const stream = await (await cluster.operator()).openStream(name)
+    return (await collect(stream.stream({ fresh: true }))).map(block => block.text())
+  }
+
+  async function purge (name: string): Promise<void> {
+    await (await client.openStream(name)).remove({ graceMs: 0 })
+    await eventually('it is purged', async () => (await client.listRemoved()).length === 0)
+    client = await cluster.operator()
+  }
+
+  /** Runs a restore that dies before its step with this number. Returns true if it had that many steps. */
+  async function restoreUntil (step: number, options: RestoreOptions): Promise<boolean> {
+    const stop = new AbortController()
+    const originals = Object.getOwnPropertyDescriptors(Recoverer.prototype)
+    let left = step
+    for (const name of STEPS) {
+      const value = async function (this: Recoverer, ...args: unknown[]): Promise<unknown> {
+        if (left-- === 0) {
+          stop.abort(new Error('killed'))
+        }
+        stop.signal.throwIfAborted()
+        return await Reflect.apply(originals[name].value!, this, args)
+      }
+      Object.defineProperty(Recoverer.prototype, name, { value })
+    }
+    try {
+      await restore(client, BACKUP, { ...options, signal: stop.signal }).catch((err: Error) => {
+        expect(err.message).to.equal('killed')
+      })
+    } finally {
+      Object.defineProperties(Recoverer.prototype, originals)
+    }
+
+    return stop.signal.aborted
+  }
+
+  /** Runs two commands that are joined by a pipe. @param bytes - how much passes the pipe before it breaks */
+  async function runPipeline (line: string, bytes?: number): Promise<number> {
+    const [read, write] = line.split(' | ').map(command => command.trim().split(' ').slice(1))
+    const stdout = new Pipe()
+    const { code, stderr } = await runCommand(cluster, read!, { stdout })
+    expect(code, stderr).to.equal(0)
+
+    return (await runCommand(cluster, write!, { input: Buffer.concat(stdout.chunks).subarray(0, bytes) })).code
+  }
+
+  const runNumbers = async (): Promise<number[]> => (await listBackupRuns(BACKUP)).map(({ run }) => run)
+  const namesIn = ({ streams }: RestoreReport): string[] => streams.map(({ name }) => name)
+
+  // Run 1 ends with "two", run 2 with "three", and the archive with "five".
+  beforeEach(async () => {
+    cluster = await VirtualCluster.start(1, { closed: true, hasArchive: true })
+    client = await cluster.operator()
+    store = cluster.world.bucket.newMemory()
+    unmounts = [mountStore(BACKUP, store), mountStore(ARCHIVE, cluster.world.bucket.memory)]
+    await client.cluster.archive.enable()
+    for (const name of ['orders', 'closed']) {
+      await client.createStream(name, { content: 'records' })
+      await append(name, 'one', 'two')
+    }
+    await (await client.openStream('closed')).lock()
+    await (await client.openStream('orders')).group('billing', { from: 'start' }).create()
+    await backup(client, BACKUP)
+    await append('orders', 'three')
+    await backup(client, BACKUP)
+    await append('orders', 'four', 'five')
+  })
+  afterEach(async () => {
+    unmounts.forEach(unmount => unmount())
+    await cluster.stop()
+  })
+
+  for (const [first, again] of [[{}, {}], [{}, WITH_ARCHIVE], [WITH_ARCHIVE, {}], [WITH_ARCHIVE, WITH_ARCHIVE]]) {
+    const [before, after] = [first, again].map(options => options === WITH_ARCHIVE ? 'with' : 'without')
+
+    it(`ends at its run if it is killed at any step ${before} the archive, and repeated ${after} it`, async () => {
+      const archived = new Map(cluster.world.bucket.memory.objects)
+      let step = 0
+      for (let isKilled = true; isKilled; step++) {
+        await replace(1)
+        const { objects } = cluster.world.bucket.memory
+        objects.clear()
+        archived.forEach((object, key) => objects.set(key, object))
+        isKilled = await restoreUntil(step, first!)
+        expect(await failureOf(restore(client, BACKUP, { ...again, run: 2 }))).to.be.instanceOf(InvalidArgumentError)
+        if (step % 2 === 1) {
+          await restore(client, BACKUP, { ...again, streams: ['orders'] })
+        }
+        const { skipped } = await restore(client, BACKUP, again)
+
+        const found = [skipped, await textsOf('orders'), await textsOf('closed'), await client.recoveriesOf('orders')]
+        expect(found.slice(0, 3), `step ${step}`).to.deep.equal([[], ['one', 'two'], ['one', 'two']])
+        expect(found[3]).to.have.length(1)
+        expect(namesIn(await restore(client, BACKUP, again)), 'nothing waits').to.deep.equal([])
+      }
+      expect(step).to.be.greaterThan(7)
+      expect(await runNumbers()).to.deep.equal([1, 2])
+    })
+  }
+
+  it('brings back a purged stream with its group at its run, if it is killed at any step', async () => {
+    let step = 1
+    for (let isKilled = true; isKilled; step++) {
+      await purge('orders')
+      isKilled = await restoreUntil(step, { streams: ['orders'], run: 1 })
+      await restore(client, BACKUP, step % 2 === 0 ? {} : { streams: ['orders'] })
+
+      expect(await textsOf('orders'), `step ${step}`).to.deep.equal(['one', 'two'])
+      expect(await client.recoveriesOf('orders/groups/billing')).to.have.length(1)
+    }
+    expect(step).to.be.greaterThan(6)
+  })
+
+  it('ends at its run after two restores in a row', async () => {
+    await replace()
+    expect((await restore(client, BACKUP, WITH_ARCHIVE)).backup).to.deep.equal({ run: 3 })
+    await append('orders', 'six')
+    await backup(client, BACKUP)
+    await append('orders', 'seven')
+    await replace()
+    await restoreUntil(4, WITH_ARCHIVE)
+    await restore(client, BACKUP, WITH_ARCHIVE)
+
+    expect(await textsOf('orders')).to.deep.equal(['one', 'two', 'three', 'six'])
+    expect(await textsOf('closed')).to.deep.equal(['one', 'two'])
+  })
+
+  it("can be started again with a newer run, until the new cluster's first backup", async () => {
+    await replace(1)
+    expect((await restore(client, BACKUP)).backup).to.have.property('omitted').that.includes('--run 2')
+    await replace(2)
+    const before = new Map(store.objects)
+    await restore(client, BACKUP)
+    expect(await textsOf('orders')).to.deep.equal(['one', 'two', 'three'])
+
+    store.objects.clear()
+    before.forEach((object, key) => store.objects.set(key, object))
+    await replace(1)
+    await restore(client, BACKUP)
+    await backup(client, BACKUP)
+    const [recovery] = await client.recoveriesOf('orders')
+    const { message } = await failureOf(cluster.successor(store, { run: 2 }))
+    expect(message).to.include(recovery!.id).and.include(`catenary read ${recovery!.stream} --archive BACKUP --run 2`)
+  })
+
+  it('takes another run for a stream that still waits, and remembers that run', async () => {
+    await replace()
+    expect(await restoreUntil(1, { streams: ['orders'], run: 1 })).to.equal(true)
+    await restore(client, BACKUP)
+
+    expect(await textsOf('orders')).to.deep.equal(['one', 'two'])
+  })
+
+  it('restores nothing if the backup lacks the recorded run, or has other bytes for it', async () => {
+    await replace(1)
+    const key = 'runs/000001.json'
+    const manifest = decodeManifest((await store.get(key))!, key)
+    await store.put(key, encodeManifest({ ...manifest, torn: 'it is another run' }))
+    const other = await failureOf(restore(client, BACKUP))
+    store.objects.delete(key)
+
+    for (const err of [other, await failureOf(restore(client, BACKUP))]) {
+      expect(err).to.be.instanceOf(InvalidBackupError).with.property('message').that
+        .includes(`wait for run 1 of ${manifest.moment}`)
+    }
+    expect((await failureOf(restore(client, BACKUP, { run: 2 }))).message).to.include('The streams wait for run 1')
+  })
+
+  it('reports no change that it has not made, and adds no run for it', async () => {
+    await replace()
+    await restore(client, BACKUP)
+    const intact = await runCommand(cluster, ['restore', BACKUP, '--stream', 'closed', '--run', '1'])
+    const idle = await runCommand(cluster, ['restore', BACKUP])
+
+    expect([intact.code, idle.code]).to.deep.equal([1, 0])
+    expect(intact.stderr).to.include('nothing was restored').and.include(`read closed --archive ${BACKUP} --run 1`)
+    expect(idle.stderr).to.equal('nothing to do: no stream waits for a restore or is damaged\n')
+    expect(await runNumbers()).to.deep.equal([1, 2, 3])
+  })
+
+  it('counts the later records of the archive, and prints a command that appends them once', async () => {
+    await replace()
+    const refused = await runCommand(cluster, ['restore', BACKUP, '--archive', ARCHIVE])
+    expect(refused.code).to.equal(1)
+    expect(refused.stderr).to.include('orders has 2 later records').and.include('--accept-loss')
+
+    const { stderr } = await runCommand(cluster, ['restore', BACKUP, '--archive', ARCHIVE, '--accept-loss'])
+    await append('orders', 'new', 'newer', 'newest')
+    await cluster.sleep(200_000)
+    const [line] = /catenary read .*/.exec(stderr)!
+    expect([await runPipeline(line), await runPipeline(line)]).to.deep.equal([0, 0])
+    expect(await textsOf('orders')).to.deep.equal(['one', 'two', 'three', 'new', 'newer', 'newest', 'four', 'five'])
+  })
+
+  it('is not needed for a copy of an earlier state, which keeps keys and headers, and can be repeated', async () => {
+    const line = `catenary read orders --archive ${BACKUP} --run 1 --binary --encoded | ` +
+      'catenary append old --binary --encoded --id run-1'
+    const old = await client.createStream('old', { content: 'records' })
+    await runPipeline(line, -1)
+    expect(await textsOf('old')).to.deep.equal(['one'])
+
+    expect(await runPipeline(line)).to.equal(0)
+    expect((await old.poll()).map(block => [block.key(), block.text(), block.headers().tenant]))
+      .to.deep.equal([['key of one', 'one', 'north'], ['key of two', 'two', 'north']])
+  })
+
+  it("brings back a purged stream from a standby's newest run, while its neighbors are compacted", async () => {
+    const prices = await client.createStream('prices', { compact: true })
+    const standby = new RunningStandby(await cluster.operator(), BACKUP, { everyMs: 20_000 })
+    try {
+      const { written } = await standby.next()
+      await purge('orders')
+      expect(await restoreUntil(2, { streams: ['orders'] })).to.equal(true)
+      for (const price of ['1', '2', '3', '4']) {
+        await prices.table().put('apple', price)
+        await prices.compact()
+        await standby.next()
+      }
+
+      expect(written!.isFull).to.equal(false)
+      expect(await restore(client, BACKUP)).to.deep.include({ run: written!.run, skipped: [] })
+      expect(await textsOf('orders')).to.deep.equal(['one', 'two', 'three', 'four', 'five'])
+    } finally {
+      await standby.abort()
+    }
+  })
+})

@@ -20,7 +20,6 @@ async function outcomesOf (stream: Stream, lists: ReadonlyArray<readonly BlockDa
   return outcomes
 }
 
-const BACKUP = '/virtual/backup'
 const CONFLICT = 'IdConflictError'
 
 describe('the repeat of an id', () => {

@@ -51,13 +51,6 @@ describe('a backup of a cluster', () => {
     written.push(...texts)
     await Promise.all(texts.map(async text => orders.append(Buffer.from(text))))
   }
-  const numbersOf = async (stream: Stream, from = 0): Promise<number[]> => {
-    const numbers: number[] = []
-    for await (const { data } of stream.stream({ from, fresh: true })) {
-      numbers.push(Number.parseInt(Buffer.from(data).toString(), 10))
-    }
-    return numbers
-  }
 
   before(async () => {
     folder = await mkdtemp(join(tmpdir(), 'catenary-backup-'))

@@ -457,12 +457,14 @@ export class ArchivedStream {
     let left = limit === 0 ? Infinity : limit
     const { compacted } = this.#newest.descriptor
     const hasSurvivors = compacted != null && from === 'start' && after == null
-    for await (const whole of hasSurvivors ? this.#survivors(compacted, end, signal) : []) {
-      const batch = whole.first(left)
-      yield batch
-      left -= batch.count
-      if (left === 0) {
-        return
+    if (hasSurvivors) {
+      for await (const whole of this.#survivors(compacted, end, signal)) {
+        const batch = whole.first(left)
+        yield batch
+        left -= batch.count
+        if (left === 0) {
+          return
+        }
       }
     }
     for await (const whole of this.#batches(hasSurvivors ? this.#kept.height : start, end, signal, 0)) {

@@ -93,10 +93,13 @@ async function findInRuns (
   { state, options }: Restoring,
   { name, stream, task, runs }: Target
 ): Promise<Pick<Step, 'found' | 'cutOff'>> {
+  // The search for a stream that backups omit would read the manifests of all runs.
+  if (kindOf(name).backup === 'omit') {
+    return { found: undefined, cutOff: undefined }
+  }
   const listed = partOf(state, recoveries).get(stream)?.all ?? []
   let cutOff: Found | undefined
-  // The search for a stream that backups omit would read the manifests of all runs.
-  for await (const found of kindOf(name).backup === 'omit' ? [] : runs.with(stream)) {
+  for await (const found of runs.with(stream)) {
     const unlisted = found.backedUp.recoveries?.find(({ id }) => listed.every(other => other.id !== id))
     const reason = whyCutOff(found, state) ??
       (unlisted &&

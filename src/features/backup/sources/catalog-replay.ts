@@ -1,20 +1,8 @@
 /** Computes the catalog's state, from a running cluster or from a backup. */
-import {
-  InvalidDescriptorError,
-  StreamNotFoundError,
-  StreamRemovedError,
-  StreamUnavailableError
-} from '../../../base/errors.js'
-import { BlockKind, kindOf } from '../../../chain/index.js'
+import { StreamNotFoundError, StreamRemovedError, StreamUnavailableError } from '../../../base/errors.js'
+import { kindOf } from '../../../chain/index.js'
 import { applyFrame } from '../../../cluster/catalog-store.js'
-import {
-  applyBlock,
-  applySeal,
-  decodeState,
-  encodeState,
-  foundCatalog,
-  partOf
-} from '../../../cluster/state/catalog-state.js'
+import { decodeState, encodeState, foundCatalog, partOf } from '../../../cluster/state/catalog-state.js'
 import { erasures } from '../../../cluster/state/erasures.js'
 import { restores } from '../../../cluster/state/restores.js'
 import { streams } from '../../../cluster/state/streams.js'
@@ -22,7 +10,7 @@ import { verifySignature } from '../../../transport/signatures.js'
 import { TRANSACTION_STREAMS } from '../../transactions/rules/coordinator-streams.js'
 import { framesOfSegment, segmentsOf } from './backed-up-frames.js'
 import { formatCount } from '../../../base/format-count.js'
-import type { CatalogCommand, Frame, StreamId } from '../../../chain/index.js'
+import type { StreamId } from '../../../chain/index.js'
 import type { CoreClient } from '../../../client/core-client.js'
 import type { Partition } from '../../../client/partition.js'
 import type { ReplayObserver } from '../../../cluster/catalog-store.js'

@@ -245,6 +245,33 @@ describe('a recorded restore', () => {
     expect(await textsOf('orders')).to.deep.equal(['one', 'two', 'three', 'new', 'newer', 'newest', 'four', 'five'])
   })
 
+  it('prints such commands for partitions, streams of bytes, and streams that need signatures', async () => {
+    const wide = await client.createStream('wide', { content: 'records', partitions: 2, requireSignatures: true })
+    const raw = await client.createStream('raw', { content: 'bytes' })
+    await backup(client, BACKUP)
+    for (const partition of [0, 1]) {
+      await wide.append({ value: `in ${partition}` }, { partition })
+    }
+    await raw.append('bytes')
+    await client.cluster.archive.flush()
+    await replace()
+    for (const { command } of (await restore(client, BACKUP, WITH_ARCHIVE)).leftOut) {
+      expect(await runPipeline(command), command).to.equal(0)
+    }
+
+    expect([await textsOf('wide/0'), await textsOf('wide/1'), await textsOf('raw')])
+      .to.deep.equal([['in 0'], ['in 1'], ['bytes']])
+  })
+
+  it('keeps the run that a stream waits for among the runs of the backup', async () => {
+    await replace(1)
+    await client.removeStream('closed')
+    await restore(client, BACKUP)
+    await backup(client, BACKUP, { keep: 1 })
+
+    expect(await runNumbers()).to.deep.equal([1, 3])
+  })
+
   it('is not needed for a copy of an earlier state, which keeps keys and headers, and can be repeated', async () => {
     const line = `catenary read orders --archive ${BACKUP} --run 1 --binary --encoded | ` +
       'catenary append old --binary --encoded --id run-1'
@@ -257,12 +284,13 @@ describe('a recorded restore', () => {
       .to.deep.equal([['key of one', 'one', 'north'], ['key of two', 'two', 'north']])
   })
 
-  it("brings back a purged stream from a standby's newest run, while its neighbors are compacted", async () => {
+  it("brings back a purged stream from a standby's last run with it, while its neighbors are compacted", async () => {
     const prices = await client.createStream('prices', { compact: true })
     const standby = new RunningStandby(await cluster.operator(), BACKUP, { everyMs: 20_000 })
     try {
       const { written } = await standby.next()
       await purge('orders')
+      await standby.next() // This run is complete without the stream, so only the catalog's list keeps the earlier one.
       expect(await restoreUntil(2, { streams: ['orders'] })).to.equal(true)
       for (const price of ['1', '2', '3', '4']) {
         await prices.table().put('apple', price)

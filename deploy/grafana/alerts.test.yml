@@ -34,7 +34,7 @@ tests:
         values: '2x1500'
       - series: 'catenary_level{instance="b:9464",namespace="two"}'
         values: '2x1500'
-      - series: 'catenary_backup_age_seconds{instance="b:9464",namespace="two"}'
+      - series: 'catenary_backup_age_seconds{instance="b:9464",namespace="two",backup="/backup"}'
         values: '60x1500'
     alert_rule_test:
       - eval_time: 23h
@@ -159,6 +159,16 @@ tests:
         alertname: CatenaryErasureLate
         exp_alerts:
           - { exp_labels: { instance: "a:9464", severity: warning }, exp_annotations: { summary: "a:9464 still has data that should have been destroyed an hour ago", runbook: "docs/operations/runbooks.md#catenaryerasurelate" } }
+  - name: CatenaryErasureUnfinished fires
+    interval: 1m
+    input_series:
+      - series: 'catenary_erasures_unfinished_seconds{instance="a:9464"}'
+        values: '1814401x30'
+    alert_rule_test:
+      - eval_time: 25m
+        alertname: CatenaryErasureUnfinished
+        exp_alerts:
+          - { exp_labels: { severity: warning }, exp_annotations: { summary: "An erasure isn't done after 21 days", runbook: "docs/operations/runbooks.md#catenaryerasureunfinished" } }
   - name: CatenaryTransactionStuck fires
     interval: 1m
     input_series:

@@ -60,6 +60,12 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations: { summary: "{{ $labels.instance }} still has data that should have been destroyed an hour ago", runbook: "docs/operations/runbooks.md#catenaryerasurelate" }
+      - alert: CatenaryErasureUnfinished
+        # Every node reports the same erasures, so they give one alert. The law usually allows a month.
+        expr: max without (instance, pod, cell) (catenary_erasures_unfinished_seconds) > 21 * 24 * 3600
+        for: 10m
+        labels: { severity: warning }
+        annotations: { summary: "An erasure isn't done after 21 days", runbook: "docs/operations/runbooks.md#catenaryerasureunfinished" }
       - alert: CatenaryTransactionStuck
         expr: catenary_transaction_decided_seconds > 60
         labels: { severity: critical }
@@ -160,14 +166,14 @@ groups:
         labels: { severity: warning }
         annotations: { summary: "The {{ $labels.certificate }} certificate of {{ $labels.instance }} for Kafka clients expires within a week", runbook: "docs/operations/runbooks.md#catenarycertificateexpires" }
       - alert: CatenaryBackupOld
-        # Every node reports the same backup, so they give one alert. The threshold suits a daily backup.
+        # Every node reports the same backups, so they give one alert for each. The threshold suits a daily backup.
         expr: min without (instance, pod, cell) (catenary_backup_age_seconds) > 36 * 3600
         for: 10m
         labels: { severity: warning }
         annotations: { summary: "The last complete backup began {{ $value | humanizeDuration }} ago", runbook: "docs/operations/runbooks.md#catenarybackupold" }
       - alert: CatenaryBackupMissing
         # A new cluster has a day for its first backup.
-        expr: count without (instance, pod, cell) (catenary_level) unless count without (instance, pod, cell) (catenary_backup_age_seconds)
+        expr: count without (instance, pod, cell) (catenary_level) unless count without (instance, pod, cell, backup) (catenary_backup_age_seconds)
         for: 1d
         labels: { severity: warning }
         annotations: { summary: "The cluster was never backed up", runbook: "docs/operations/runbooks.md#catenarybackupmissing" }

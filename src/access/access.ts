@@ -47,8 +47,6 @@ const OF_WHAT_IS_THERE: readonly Right[] = [
   'append',
   'read',
   'consume',
-  'audit',
-  'erase',
   'lock',
   'alter',
   'manage',

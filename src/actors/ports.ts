@@ -88,7 +88,12 @@ export interface ShardCatalog {
   firstErasedIn(stream: StreamId, within: HeightRange, since?: Height): Height | undefined
   /** Returns the stream's entry in `lastDue`. For a companion, it is that of its stream. */
   lastDueOf(stream: StreamId): Height | undefined
-  /** for each stream with erased data: the catalog's height at which its latest erasure became due */
+  /**
+   * Returns the height below which the search of a due erasure saw no records, because they were trimmed; 0 if there is
+   * none. For a companion, it is that of its stream.
+   */
+  unsearchedBelow(stream: StreamId): Height
+  /** for each stream with erasures: the catalog's height at which its latest erasure became due */
   readonly lastDue: ReadonlyMap<StreamId, Height>
   /** Returns the number of the stream's first segment that isn't archived. No node has to hold earlier ones. */
   archivedBelow(stream: StreamId): number

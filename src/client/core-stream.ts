@@ -657,11 +657,11 @@ export class CoreStream<T = unknown, In = InputOf<T>> {
   }
 
   /**
-   * Requests that the data of these blocks is destroyed on all nodes. Until the erasure's delay (`delayMs`) is over,
-   * `erasures.cancel` withdraws the request. After the delay, no node serves the data, and `erasures.gone` waits until
-   * every node has destroyed it. Position, time, length and hashes of the blocks remain, so the chain and existing
-   * proofs stay valid. It returns one erasure for each partition that has any of the blocks. If it fails for some
-   * partitions, repeat the call.
+   * Requests that the data of these blocks is destroyed everywhere, including the copies that pipelines and dead letters
+   * have made of it. Until the erasure's delay (`delayMs`) is over, `erasures.cancel` withdraws the request. After the
+   * delay, no node serves the data, and `erasures.gone` waits until no place that the cluster knows has it. Position,
+   * time, length and hashes of the blocks remain, so the chain and existing proofs stay valid. It returns one erasure
+   * for each partition that has any of the blocks. If it fails for some partitions, repeat the call.
    *
    * @throws {NotErasableError} if a block doesn't exist, or was written while the stream wasn't erasable. Nothing is
    * requested then
@@ -706,10 +706,10 @@ export class CoreStream<T = unknown, In = InputOf<T>> {
 
   /**
    * Like `erase`, for all records that currently have this key, in all partitions. Without a key index, it reads the
-   * whole stream to find them. If there is no such record, it returns no erasure.
+   * whole stream to find them. If there is no such record, it returns an erasure with 0 blocks.
    *
-   * It doesn't find trimmed records that backups still have. Copies in other streams are only erased if the pipelines
-   * that made them are running. The command `catenary stream erase` covers both cases.
+   * The search can't see records that were trimmed, compacted or cut off. So the erasure is only done once the nodes,
+   * the archive and the backups have deleted all of those, whatever their keys are.
    *
    * Later writes through the stream's table wait for this call, and aren't erased. Any other write that is in progress
    * may be erased too.
@@ -723,7 +723,7 @@ export class CoreStream<T = unknown, In = InputOf<T>> {
 
   /**
    * Like `erase`, for all records that currently match `where`, in all partitions. If there is no such record, it
-   * returns no erasure. As with `eraseKey`, it finds neither trimmed records nor copies in other streams.
+   * returns an erasure with 0 blocks. It treats the records that it can't see as `eraseKey` does.
    *
    * It writes no tombstone. Each erased record also leaves the history of its key. In an event store, pass `asEvents`.
    *

@@ -188,6 +188,7 @@ export class StreamHandles<S extends CoreStream> {
       },
       submit: async (order, signal, options) => this.#parts.catalog.command(order, signal, options),
       mayErase: async (peer, signal) => await mayErase(this.#context, this.#parts.catalog, { stream, peer }, signal),
+      catalog: this.#parts.catalog,
       streams: this.#parts.streams
     }, settings)
     this.#partitions.set(stream, handle)

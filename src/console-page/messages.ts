@@ -3,7 +3,7 @@ import type { SettingRow } from '../client/setting-rows.js'
 import type { Recovery, Settings } from '../chain/index.js'
 import type { DeadLetter, GroupMember, GroupReport } from '../features/groups/protocol/service.js'
 import type { PipelineReport } from '../features/pipelines/client/pipeline-handle.js'
-import type { ErasureReport } from '../client/admin/erasures.js'
+import type { ErasureReport } from '../client/admin/erasure-reports.js'
 import type { StreamErasure } from '../client/partitions/stream-erasures.js'
 import type { AccessEntry } from '../protocols/admin/service.js'
 import type { Series } from '../protocols/observe/service.js'
@@ -285,7 +285,7 @@ export type FromWorker =
   | { readonly type: 'values', readonly values: TableValues }
   /** the newest commands of the catalog, the newest first, and the streams with an unusual erasure within 24 hours */
   | { readonly type: 'recent', readonly events: readonly EventRow[], readonly unusuallyErased: readonly string[] }
-  /** by partition, for those in which an erasure is due */
+  /** by partition, for those with an erasure that isn't canceled */
   | { readonly type: 'erasure-reports', readonly stream: string, readonly reports: ReadonlyMap<number, ErasureReport> }
   /** `due`: the erasures that a majority lists as due */
   | {

@@ -4,6 +4,7 @@ import { adminChangesOf } from '../protocols/admin/settings-change.js'
 import type { ColdStorage } from '../actors/sealed/cold-storage.js'
 import type { SegmentOwner, ShardAppendResult } from '../actors/shard/segment-owner.js'
 import type { Allowance } from '../actors/lifecycle/change-rules.js'
+import type { DataPlace } from '../actors/maintenance/data-place.js'
 import type { RetentionBoundary } from '../actors/maintenance/trimmer.js'
 import type { VotingShard } from '../actors/lifecycle/seal-voter.js'
 import type { ChangeKind, StreamId } from '../chain/index.js'
@@ -21,11 +22,11 @@ export interface NodeFeature {
   readonly protocols: readonly Served[]
   readonly rules?: StreamRules
   /**
-   * Tells the core whether the feature keeps its own copies of records. If it does, `left` lists the copies of records
-   * whose erasure is due, each as the stream's id, a slash and a description. A stream's erasure isn't complete while
-   * any such copy is listed. The field is required, so that the author of each feature has to think about it.
+   * Tells the core whether the feature keeps its own copies of records. If it does, it is a place in the report of each
+   * erasure, which isn't done while the place has anything left. The field is required, so that the author of each
+   * feature has to think about it.
    */
-  readonly copies: 'none' | { left(): Promise<readonly string[]> }
+  readonly copies: 'none' | DataPlace
   /**
    * What the feature does before something is lost. A new kind of loss doesn't compile until every feature has answered
    * it.

@@ -141,7 +141,8 @@ const SERVICES: ReadonlyArray<(runtime: NodeRuntime) => Service> = [
   runtime => new ErasedHeightsFiller(runtime),
   runtime => new OutageLog(runtime),
   runtime => new LockCompleter(runtime),
-  ({ removal }) => removal
+  ({ removal }) => removal,
+  ({ erasureWatch }) => erasureWatch
 ]
 
 export class NodeCore<C = unknown> {
@@ -308,7 +309,7 @@ function addFeatures (core: NodeRuntime, features: readonly Feature[]): void {
     created.set(feature, added)
     core.features.add(added)
     if (copies !== 'none') {
-      core.eraser.addCopies(async () => await copies.left())
+      core.eraser.addPlace(copies)
     }
   }
 }

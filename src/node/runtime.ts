@@ -34,6 +34,9 @@ import { StreamCreator } from './services/stream-creator.js'
 import { StopCheck } from './services/stop-check.js'
 import { tracedAppends } from './services/traced-appends.js'
 import { ShardRuntime } from './shard-runtime.js'
+import { ErasureReporter } from './erasure/erasure-reporter.js'
+import { ErasureWatch } from './erasure/erasure-watch.js'
+import { MissedTrims } from './erasure/missed-trims.js'
 import { CoreClient } from '../client/core-client.js'
 import { CellRoster } from '../cluster/cell-roster.js'
 import { CatchUpGate } from './components/catch-up-gate.js'
@@ -91,6 +94,8 @@ export class NodeRuntime extends ShardRuntime {
   readonly takeover: Takeover
   readonly cellRoster: CellRoster
   readonly removal: Removal
+  readonly erasureReporter: ErasureReporter
+  readonly erasureWatch: ErasureWatch
   readonly quota: StreamQuota
   readonly access: Access
 
@@ -144,6 +149,9 @@ export class NodeRuntime extends ShardRuntime {
     this.takeover = new Takeover(this)
     this.cellRoster = new CellRoster(this)
     this.removal = new Removal(this)
+    this.eraser.addPlace(new MissedTrims(this))
+    this.erasureReporter = new ErasureReporter(this)
+    this.erasureWatch = new ErasureWatch(this)
     this.quota = new StreamQuota(this)
     this.access = new Access(this)
 

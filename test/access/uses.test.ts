@@ -12,7 +12,8 @@ import type { NativeCall } from './all-calls.js'
 
 const ORDERS = 'the id of orders'
 /** has the fields from which any call takes its object */
-const REQUEST = { stream: ORDERS, source: ORDERS, id: 'orders', settings: { name: 'new' }, change: {}, start: true }
+const STREAMS = { stream: ORDERS, source: ORDERS, target: ORDERS }
+const REQUEST = { ...STREAMS, id: 'orders', settings: { name: 'new' }, change: {}, start: true }
 /** Nodes judge these by the signature in the request, and not by the caller. */
 const SIGNED = ['command', 'present']
 

@@ -1,6 +1,7 @@
 import { expect } from 'chai'
 import { CorruptSegmentError, StorageError } from '../../src/base/errors.js'
 import { Events } from '../../src/base/events.js'
+import { waitingFor } from '../../src/actors/maintenance/data-place.js'
 import { Eraser, READERS_MS } from '../../src/actors/maintenance/eraser.js'
 import { withDefaults } from '../../src/node/start/options.js'
 import { ManualClock } from '../manual-clock.js'
@@ -11,6 +12,9 @@ import type { QuarantinedFile, ShardRecord } from '../../src/storage/segment-sto
 
 const LOOK_MS = 10_000
 const DUE = 7
+const REWRITTEN = 'stream: files with the data are being rewritten'
+const DAMAGED =
+  'the damaged file quarantined/a.data is deleted once it is repaired. Otherwise an operator has to delete it'
 
 describe('a node with data that must be destroyed', () => {
   let calls = 0
@@ -27,6 +31,8 @@ describe('a node with data that must be destroyed', () => {
   let replaceMs: number
   let wipes: number
   let lastDue: Map<string, number>
+  const left = async (): Promise<string[]> =>
+    (await eraser.entries()).map(({ stream = 'all', detail }) => `${stream}: ${detail}`)
 
   beforeEach(() => {
     clock = new ManualClock()
@@ -109,6 +115,7 @@ describe('a node with data that must be destroyed', () => {
         lastDue,
         companionOf: () => undefined,
         // A new value lets the eraser test all segments again, so the tests needn't announce their changes.
+        unsearchedBelow: () => 0,
         lastDueOf: () => DUE + calls++,
         erasedIn: () => [{ from: 2, to: 3 }],
         firstErasedIn: (_: string, _range: unknown, since = 0) => since > DUE ? undefined : 2
@@ -130,30 +137,30 @@ describe('a node with data that must be destroyed', () => {
 
   it('states that it is gone only after the file, the one that readers had, and the journal lack it', async () => {
     isJournalWiped = false
-    expect(await eraser.state()).to.deep.equal({ asOf: DUE + 1, left: ['stream/segment'] })
+    expect(await left()).to.deep.equal([REWRITTEN])
     eraser.start()
     await look()
     expect(steps).to.deep.equal(['replaced segment', 'overwritten'])
-    expect((await eraser.state()).left).to.deep.equal(['stream/segment'])
+    expect(await left()).to.deep.equal([REWRITTEN])
     expect(eraser.pending.count).to.equal(1)
 
     isJournalWiped = true
     await look()
     await look()
-    expect((await eraser.state()).left).to.deep.equal([])
+    expect(await left()).to.deep.equal([])
     expect(record.erasedTo).to.equal(DUE + 1)
   })
 
   it('wipes its memory once before it states that a segment or a copy of a feature is gone', async () => {
-    let copies = ['stream/object']
-    eraser.addCopies(async () => copies)
+    let copies = ['object']
+    eraser.addPlace({ entries: () => copies.map(copy => waitingFor('stream', copy)) })
     eraser.start()
     await look()
     await look()
-    expect([(await eraser.state()).left, wipes]).to.deep.equal([['stream/object'], 1])
+    expect([await left(), wipes]).to.deep.equal([['stream: object'], 1])
 
     copies = []
-    expect([(await eraser.state()).left, wipes]).to.deep.equal([[], 2])
+    expect([await left(), wipes]).to.deep.equal([[], 2])
     await look()
     expect(wipes).to.equal(2)
   })
@@ -163,16 +170,16 @@ describe('a node with data that must be destroyed', () => {
     eraser.start()
     await look()
     expect(steps).to.deep.equal(['replaced segment'])
-    expect((await eraser.state()).left).to.deep.equal(['stream/segment'])
+    expect(await left()).to.deep.equal([REWRITTEN])
 
     // also if the segment itself is trimmed meanwhile
     record = { ...record, erasedTo: DUE + 1 }
-    expect((await eraser.state()).left).to.deep.equal(['stream/segment'])
+    expect(await left()).to.deep.equal([REWRITTEN])
     for (let looks = 0; looks < 8; looks++) {
       await look()
     }
     expect(steps).to.deep.equal(['replaced segment', 'overwritten'])
-    expect((await eraser.state()).left).to.deep.equal([])
+    expect(await left()).to.deep.equal([])
   })
 
   it('releases the files that readers had while it still replaces others', async () => {
@@ -226,7 +233,10 @@ describe('a node with data that must be destroyed', () => {
       descriptor: { baseHeight: 0, settings: { name: 'orders', erasable: true } }
     } as unknown as QuarantinedFile['header']
     quarantined = [{ name: 'a.data', header }, { name: 'b.data' }]
-    expect((await eraser.state()).left).to.deep.equal(['stream/quarantined/a.data', 'quarantined/b.data'])
+    expect(await left()).to.deep.equal([
+      `stream: ${DAMAGED}`,
+      'all: the damaged file quarantined/b.data may have the data. An operator has to delete it'
+    ])
     eraser.start()
     await look()
     expect(steps).to.deep.equal(['removed a.data'])
@@ -236,7 +246,7 @@ describe('a node with data that must be destroyed', () => {
     record = { ...record, erasedTo: DUE + 1 }
     const descriptor = { number: 1, baseHeight: 5, settings: { name: 'table', erasable: true } }
     quarantined = [{ name: 'a.data', header: { stream: 'table', segment: 'compacted', descriptor } as never }]
-    expect((await eraser.state()).left).to.deep.equal(['table/quarantined/a.data'])
+    expect(await left()).to.deep.equal([`table: ${DAMAGED}`])
     eraser.start()
     await look()
     expect(steps).to.deep.equal(['removed a.data'])
@@ -248,10 +258,10 @@ describe('a node with data that must be destroyed', () => {
     isJournalWiped = false
     eraser.start()
     await look()
-    expect((await eraser.state()).left).to.deep.equal(['deleted/journal'])
+    expect(await left()).to.deep.equal(['deleted: the journal is being wiped'])
 
     isJournalWiped = true
     await look()
-    expect((await eraser.state()).left).to.deep.equal([])
+    expect(await left()).to.deep.equal([])
   })
 })

@@ -51,6 +51,7 @@ export class TestRuntime extends ShardRuntime {
       erasedIn: () => [],
       firstErasedIn: () => undefined,
       lastDueOf: () => undefined,
+      unsearchedBelow: () => 0,
       archivedBelow: () => 0,
       ...options.catalog
     }

@@ -143,7 +143,7 @@ describe('watching on the command line', () => {
     }
 
     expect(await completed('stream cre')).to.deep.equal(['create'])
-    expect(await completed('--context production stream erase orders --der')).to.deep.equal(['--derived'])
+    expect(await completed('--context production stream erase orders --refe')).to.deep.equal(['--reference'])
     expect(await completed('node --data node --repair-r')).to.deep.equal(['--repair-rate'])
   })
 })

@@ -872,7 +872,11 @@ export class FakeConnector implements NodeConnector {
   }
 
   async findCopies (): Promise<StreamCopies> {
-    return { pipelines: [], unread: 0 }
+    return { pipelines: [] }
+  }
+
+  async addCopier (): Promise<boolean> {
+    return true
   }
 
   async kafkaDefaults (): Promise<never> {

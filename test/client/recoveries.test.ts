@@ -13,7 +13,6 @@ import { patientClock } from '../patient-clock.js'
 import { FakeConnector } from './fake-node.js'
 import { appendNumbers, collect, numbers, rejection, setup, text } from './support.js'
 import { eventually } from '../cluster/eventually.js'
-import { findCopies } from '../../src/cli/commands/pipelines/erase-copies.js'
 import type { Recovery } from '../../src/chain/index.js'
 import type { ReadOptions, Stream } from '../../src/api/surface.js'
 import type { FakeLog } from './fake-log.js'
@@ -289,20 +288,6 @@ describe('a recovered stream', () => {
       await running
 
       expect(await target.pipeline('copy').verify()).to.include({ blocks: 4, ofLostBlocks: 2, leftOut: 0 })
-    })
-
-    it("isn't fully searched for copies to erase if it has results of lost blocks", async () => {
-      const copying = { name: 'copy', source: stream.id, target: target.id, targetName: target.name }
-      stream.copies = async () => ({ pipelines: [copying], unread: 0 })
-      const search = async (): Promise<readonly string[]> =>
-        (await findCopies(clients[0]!, [{ stream, blocks: [{ height: 0 }] }], stop.signal)).unsearched
-      await log.recover(5)
-      expect(await search()).to.deep.equal([])
-
-      await log.recover(3)
-      expect(await search()).to.deep.equal([
-        "copies can't be fully searched: a recovery has cut off the source of 2 blocks in copies, from height 3 on"
-      ])
     })
 
     it("doesn't count the gap as lag", async () => {

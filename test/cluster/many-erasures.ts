@@ -11,6 +11,7 @@ import { verifySignature } from '../../src/transport/signatures.js'
 import { eventually } from './eventually.js'
 import { mountStore } from './memory-directory.js'
 import { VirtualCluster } from './virtual-cluster.js'
+import { erasedInCluster } from './erasure-reports.js'
 import type { Client, Stream, StreamBlock } from '../../src/api/surface.js'
 import type { MemoryStore } from '../features/archive/memory-store.js'
 
@@ -113,7 +114,7 @@ export class ManyErasures {
 
     expect(cluster.filesWith(`${SECRET}0`).filter(path => path.includes(people.id))).to.not.deep.equal([])
     await cluster.startNode(ABSENT)
-    expect((await this.#long(people.erasures.gone())).nodes).to.equal(3)
+    expect((await this.#long(erasedInCluster(people, 600_000))).statements).to.have.length(3)
     expect(cluster.filesWith(SECRET).filter(path => path.includes(people.id))).to.deep.equal([])
     this.#report('that node has returned, and all nodes have destroyed the data')
   }
@@ -152,7 +153,7 @@ export class ManyErasures {
     for (const { height } of pending) {
       await copies.erasures.cancel(height)
     }
-    await this.#long(copies.erasures.gone())
+    await this.#long(erasedInCluster(copies, 600_000))
     await this.#check('the pipeline has passed the erasures on')
   }
 

@@ -318,7 +318,7 @@ describe('erasing a record', () => {
     const chat = await client.openStream('chat')
     await chat.append({ key: 'ada', value: MARKER }, { ack: 'all' })
     await chat.eraseKey('ada', { delayMs: 0 })
-    await catenary('stream erase orders --record-key ada --derived --now --no-tombstone')
+    await catenary('stream erase orders --record-key ada --now --no-tombstone')
     await catenary('stream erase parcels --record-key ada --now --no-tombstone')
     await catenary('stream erase users --record-key ada --now')
     await catenary('stream erase hooks --record-key ada --now')

@@ -574,7 +574,8 @@ describe('the console', () => {
     await browser.open(`${server.url}?backup#/`)
     await browser.textWith('This cluster was never backed up.')
     const began = systemClock.nowMicros() - 3 * 3_600_000_000
-    await (await cluster.operator()).cluster.recordBackup(began, new AbortController().signal)
+    const report = { id: 'ab'.repeat(16), location: '/backup', isStandby: false, began }
+    await (await cluster.operator()).cluster.reportBackup(report, new AbortController().signal)
     await browser.textWith('The last complete backup began 3 h ago.')
   })
 

@@ -4,7 +4,6 @@ import { generateKeyPair } from '@libp2p/crypto/keys'
 import { peerIdFromPrivateKey } from '@libp2p/peer-id'
 import { expect } from 'chai'
 import { NotAllowedError } from '../../src/base/errors.js'
-import { filesWith } from '../cluster/data-files.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
 import { runCommand, Sink } from '../cluster/run-command.js'
@@ -40,81 +39,13 @@ describe('the commands for erasures and backups, in a cluster with permissions',
   }
   const erasedIn = async (stream: Stream): Promise<number[]> =>
     (await stream.erasures.list()).flatMap(({ ranges }) => ranges.map(({ from }) => from))
-  /** Creates a stream, a copy of it, and a copy of the copy. */
-  const createCopied = async (name: string): Promise<[Stream, Stream, Stream]> => {
-    const streams = [await create(name, ['alan', 'ada']), await create(`${name}-1`), await create(`${name}-2`)] as const
-    for (const index of [0, 1] as const) {
-      await streams[index].lock()
-      await streams[index].pipe(streams[index + 1]!, { name: 'copy' })
-    }
-    return [...streams]
-  }
-  const fillAndTrim = async (stream: Stream): Promise<void> => {
-    let height = 0
-    for (let count = 0; count < 12; count++) {
-      ;({ height } = await stream.append({ key: 'alan', value: 'x'.repeat(7_000) }))
-    }
-    expect((await catenary('backup backup')).code).to.equal(0)
-    expect((await catenary(`stream trim ${stream.name} --before ${height} --yes`)).code).to.equal(0)
-  }
 
-  it('name the copies that a key cannot search or erase, and fail after erasing the others', async () => {
-    const [orders, first] = await createCopied('orders')
-    const blind = await catenary(
-      'stream erase orders --record-key ada --derived',
-      await keyWith(['read', 'erase'], 'orders')
-    )
-    expect(blind).to.include({ code: 1 }).and.have.property('stderr').that.contains(
-      "orders-1, orders-2 can't be searched: this key needs the permissions 'read' and 'erase' there"
-    )
-    expect([await erasedIn(orders), await erasedIn(first)]).to.deep.equal([[1], []])
-
-    const reader = await keyWith(['read'], 'orders*')
-    const { peerId: subject } = await reader.connect()
-    expect(await failureOf((await (await reader.connect()).openStream('orders')).copies())).to.be.instanceOf(
-      NotAllowedError
-    )
-    await operator.access.grant({ subject, rights: ['erase'], streams: 'orders' })
-    const { code, stderr } = await catenary('stream erase orders 0 --derived', reader)
-    expect([code, /orders-1 can't be erased.*orders-2 can't be erased/.test(stderr)]).to.deep.equal([1, true])
-  })
-
-  it('name the streams with copies, and erase these later, also through a stream whose copy is erased', async () => {
-    const [, first, second] = await createCopied('visits')
-    expect((await catenary('stream erase visits --record-key ada --now')).stderr).to.contain(
-      'visits-1, visits-2 may have copies. To erase them as well, add --derived'
-    )
-    await first.erase([1], { delayMs: 0 })
-    await eventually('no node serves it', async () => !(await catenary('read visits-1')).stdout.includes('ada'))
-
-    expect((await catenary('stream erase visits --record-key ada --derived')).code).to.equal(0)
-    expect(await erasedIn(second)).to.deep.equal([1])
-  })
-
-  it('erase records of a key that only earlier runs of a backup have, or name these runs', async () => {
-    const stream = await create('people', ['grace'])
-    await fillAndTrim(stream)
-    await stream.append({ key: 'grace', value: 'a later one' })
-    const inBackup = async (): Promise<number> =>
-      (await filesWith(join(cluster.dir, 'backup'), 'people of grace')).length
-
-    expect((await catenary('stream erase people --record-key grace --now')).stderr).to.match(
-      /people is trimmed below height [1-9]\d*\. Backups may still have older records/
-    )
-    expect((await catenary('backup backup')).stderr).to.contain('these runs have blocks that it has trimmed: 1.')
-    expect(await inBackup()).to.equal(1)
-
-    expect((await catenary('stream erase people --record-key grace --now --backup backup')).code).to.equal(0)
-    expect((await catenary('backup backup')).stderr).not.to.contain('trimmed')
-    expect(await inBackup()).to.equal(0)
-    expect((await catenary('backup verify backup --run 1')).code).to.equal(0)
-  })
-
-  it('erase no trimmed record that was not erasable', async () => {
-    const stream = await create('ledger', ['grace'], { erasable: false })
-    await fillAndTrim(stream)
-    const { code, stderr } = await catenary('stream erase ledger --record-key grace --now --backup backup')
-    expect([code, stderr.includes('NotErasable'), await erasedIn(stream)]).to.deep.equal([1, true, []])
+  it('say why --derived and --backup are not needed', async () => {
+    const derived = await catenary('stream erase orders --record-key ada --derived')
+    const backup = await catenary('stream erase orders --record-key ada --backup nightly')
+    expect([derived.code, backup.code]).to.deep.equal([2, 2])
+    expect(derived.stderr).to.contain("--derived isn't needed, because the nodes always erase")
+    expect(backup.stderr).to.contain("--backup isn't needed, because each backup erases")
   })
 
   it('let a key with only `erase` request an erasure by height, and name what else it would need', async () => {
@@ -128,7 +59,7 @@ describe('the commands for erasures and backups, in a cluster with permissions',
 
     const [stop, stderr] = [new AbortController(), new Sink()]
     const waiting = catenary('stream erasures calls --wait', { ...officer, stderr, interrupt: stop.signal })
-    await eventually('it says why it waits', async () => /^waiting for erasure \d+ of calls, which/.test(stderr.text))
+    await eventually('it says why it waits', async () => /^waiting for the request \d+: it can be/.test(stderr.text))
     stop.abort()
     await waiting
   })
@@ -165,9 +96,9 @@ describe('the commands for erasures and backups, in a cluster with permissions',
     expect(text).to.contain('"heights": "0, 2"')
     const { stdout } = await verified(text.replaceAll('\n', '\r\n'))
     expect(stdout).to.match(
-      /^ticket.json is valid\nstream +mail\b.*\nerasure +\d+ \(TICKET-9\): 2 blocks[^]*\nstream +mail\/1\b/
+      /^ticket.json is valid\nstream +mail\b.*\nerasure +\d+ \(TICKET-9\): 2 records[^]*\nstream +mail\/1\b/
     )
-    expect(stdout.match(/^destroyed by/gm), 'two nodes for each partition').to.have.length(4)
+    expect(stdout.match(/^signed by/gm), 'two nodes for each partition').to.have.length(4)
 
     expect((await verified(text, (await create('other')).id)).code).to.equal(1)
     for (
@@ -182,14 +113,7 @@ describe('the commands for erasures and backups, in a cluster with permissions',
     ) {
       expect((await verified(text.replace(from, to))).stderr, to).to.contain('InvalidProof:')
     }
-    const file = JSON.parse(text) as { streams: Array<{ destroyedBy: unknown[] }> }
-    file.streams[1]!.destroyedBy.pop()
-    await writeFile(path, JSON.stringify(file))
-    const incomplete = await catenary('verify-proof ticket.json')
-    expect(incomplete.stderr).to.contain('it lacks 1 statement')
-    expect(incomplete).to.include({ code: 1 }).and.have.property('stdout').that.matches(
-      /is incomplete[^]*missing +\w+ has not stated it/
-    )
+    expect((await verified(text.replace('mail: done', 'mail: kept'))).stderr).to.contain('InvalidProof:')
   })
 
   it('back up with `observe` and `read`, and report the age of the last backup as a metric', async () => {
@@ -197,12 +121,13 @@ describe('the commands for erasures and backups, in a cluster with permissions',
       const metrics = await (await fetch(`${cluster.node(0).http}/metrics`)).text()
       return Number(/^catenary_backup_age_seconds\S* (.*)$/m.exec(metrics)?.[1])
     }
-    await (await operator.openStream('people')).group('billing').create()
+    await (await create('people')).group('billing').create()
     const partly = await keyWith(['observe'], '*')
     await operator.access.grant({ subject: (await partly.connect()).peerId, rights: ['read'], streams: 'people' })
     expect((await catenary('backup nightly', partly)).stderr).to.contain("needs 'read'")
     expect((await catenary('backup nightly', await keyWith(['read'], '*'))).stderr).to.contain("needs 'observe'")
-    const lie = (await partly.connect()).cluster.recordBackup(Date.now() * 1000, new AbortController().signal)
+    const report = { id: 'ab'.repeat(16), location: '/backup', isStandby: false }
+    const lie = (await partly.connect()).cluster.reportBackup(report, new AbortController().signal)
     expect(await failureOf(lie)).to.be.instanceOf(NotAllowedError)
 
     const beganMs = Date.now()
@@ -211,13 +136,12 @@ describe('the commands for erasures and backups, in a cluster with permissions',
     await eventually('the node reports it', async () => await age() * 1000 <= Date.now() - beganMs)
   })
 
-  it('read, follow, prove and erase by a header, in all partitions and in a backup', async () => {
+  it('read, follow, prove and erase by a header, in all partitions', async () => {
     const shop = await create('shop', [], { indexedHeaders: ['customer'], partitions: 2 })
     const sell = async (key: string, customer: string): Promise<unknown> =>
       await shop.append({ key, headers: { customer }, value: `${key} for ${customer}` })
     const linesOf = async (line: string): Promise<string[]> => (await catenary(line)).stdout.trim().split('\n').sort()
     await sell('old', 'ada')
-    expect((await catenary('backup shop-backup')).code).to.equal(0)
     await shop.trim({ before: 'end' })
     await Promise.all([sell('a', 'ada'), sell('d', 'ada'), sell('d', 'alan')])
 
@@ -242,10 +166,10 @@ describe('the commands for erasures and backups, in a cluster with permissions',
       expect((await catenary(line)).code, line).to.equal(2)
     }
 
-    expect((await catenary('stream erase shop --header customer=ada --backup shop-backup --now --yes')).code).to.equal(
+    expect((await catenary('stream erase shop --header customer=ada --now --yes')).code).to.equal(
       0
     )
-    expect(await erasedIn(shop)).to.have.length(3)
+    expect(await erasedIn(shop)).to.have.length(2)
     await eventually('only one record is left', async () => (await linesOf('read shop')).join() === 'd for alan')
 
     await sell('d', 'bob')

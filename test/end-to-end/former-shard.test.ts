@@ -128,7 +128,7 @@ describe('a node from which a stream has moved away, in a cluster that loses all
     process.goOn()
 
     for (let passedMs = 0; passedMs < 100; passedMs += 2) {
-      const isStated = catalog.lastDue.has(orders.id) && (await eraser.state()).left.length === 0
+      const isStated = catalog.lastDue.has(orders.id) && (await eraser.entries()).length === 0
       expect(isStated ? cluster.filesWith('old address') : []).to.deep.equal([])
       await cluster.sleep(2)
     }

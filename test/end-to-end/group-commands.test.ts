@@ -279,12 +279,10 @@ describe('the commands of groups and pipelines', () => {
     done.abort()
     await piped
 
-    const asked = ['stream', 'erase', 'people', '--record-key', 'ada', '--derived']
+    const asked = ['stream', 'erase', 'people', '--record-key', 'ada']
     const { code, stderr } = await catenary(asked)
     expect(code).to.equal(0)
-    expect(stderr).to.contain('2 blocks of people/0').and.contain('1 block of people/1').and.contain(
-      '2 blocks of copies'
-    )
+    expect(stderr).to.contain('2 records of people/0').and.contain('1 record of people/1')
     const [, number] = /catenary stream erase people\/1 --cancel (\d+)/.exec(stderr)!
     expect((await catenary(['stream', 'erase', 'people', '--cancel', number!])).stderr).to.contain('canceled')
     expect((await catenary(['stream', 'erasures', 'people/1'])).stdout).to.match(/canceled +1 /)

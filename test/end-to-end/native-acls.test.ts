@@ -35,6 +35,7 @@ const LIKE_KAFKA: ReadonlyArray<readonly [calls: string, ...operations: Operatio
   ['addPartitions changeStream lockStream controlGroup', ['topic', 'ALTER'], ['topic', 'ALTER_CONFIGS']],
   ['trimStream compactStream', ['topic', 'DELETE'], ['topic', 'ALTER_CONFIGS']],
   ['findCopies', ['topic', 'DELETE']],
+  ['addCopier', ['topic', 'WRITE']],
   ['holdCompaction', ['topic', 'READ'], ['cluster', 'DESCRIBE']],
   ['abortTransaction', ['transactionalId', 'WRITE']]
 ]
@@ -83,7 +84,7 @@ describe('native calls with the users and ACLs of the comparison with Kafka', ()
       : guardOf({ access } as GuardOptions)
     const request = {
       stream: STREAM,
-      source: STREAM,
+      source: STREAM, target: STREAM,
       id: user.own,
       settings: { name: user.own },
       change: {},

@@ -241,8 +241,8 @@ describe('the commands, for a stream with partitions', () => {
     await catenary('stream lock forms')
     await catenary('stream create answers --content records --partitions 3')
     await catenary('pipe forms answers --name all')
-    await catenary('stream erase forms 0 1 2 --derived --now --yes')
-    await catenary('stream erasures answers --wait')
+    await catenary('stream erase forms 0 1 2 --now --yes')
+    await catenary('stream erasures forms --wait')
 
     expect(await linesOf('read answers')).to.deep.equal([...'45'])
   })

@@ -28,6 +28,7 @@ import { streamNameOfGroup } from '../../src/features/kafka/group-streams.js'
 import { coordinatorOf, TRANSACTION_STREAMS } from '../../src/features/transactions/rules/coordinator-streams.js'
 import { virtualBrokers } from '../features/kafka/virtual-brokers.js'
 import { gatewayWithSockets } from '../simulation/node/sim-socket.js'
+import { erasedInCluster, leftInCluster } from '../cluster/erasure-reports.js'
 import type { Decisions } from '../../src/features/transactions/protocol/transaction.pb.js'
 import type { Client, Delivery, Stream, StreamSettings, Transaction } from '../../src/api/surface.js'
 
@@ -189,13 +190,14 @@ describe('transactions', () => {
       )
       expect([errors, (await valuesOf(target)).length]).to.deep.equal([[], 200])
 
-      const { code, stderr } = await runCommand(
-        cluster,
-        'stream erase batched --record-key k1 --derived --now'.split(' ')
-      )
-      expect(code).to.equal(1)
-      expect(stderr).to.contain('results: not searched, although transactions of the group worker of batched')
-        .and.contain('the group idle reads batched')
+      await source.eraseKey('k1', { delayMs: 0, reference: 'T-1' })
+      const report = await erasedInCluster(source)
+      expect([leftInCluster(report), report.groups]).to.deep.equal([
+        ["results: a group's transactions have written results to it. Find them, and run catenary stream erase results with the same reference"],
+        ['idle', 'worker']
+      ])
+      await target.erase([0], { delayMs: 0, reference: 'T-1' })
+      expect(leftInCluster(await erasedInCluster(source))).to.deep.equal([])
       expect(await valuesOf(source)).to.have.length(199)
     })
 
@@ -386,7 +388,7 @@ describe('transactions', () => {
       expect(await settingsOf()).to.deep.equal(before)
     })
 
-    it('leave no copy in views or survivors after a derived erasure, which names copies without a source', async () => {
+    it('leave no copy in survivors after an erasure, whose report names copies without a source', async () => {
       const source = await create('people', { compact: true })
       const [table, history] = [await create('by-city', { compact: true, partitions: 2 }), await create('history')]
       const stop = new AbortController()
@@ -407,20 +409,10 @@ describe('transactions', () => {
       stop.abort()
       await piping
       await Promise.all([source.compact(), table.compact()])
-      const view = await table.table().view()
 
-      const { code, stderr } = await runCommand(
-        cluster,
-        'stream erase people --record-key ada --derived --now'.split(' ')
-      )
-      expect(stderr).to.contain('stream erase history --record-key KEY')
-      expect(code).to.equal(1)
-      await eventually('the view has dropped the copy', async () => view.size === 0)
-      await view.close()
+      await source.eraseKey('ada', { delayMs: 0 })
+      expect(leftInCluster(await erasedInCluster(source)).join()).to.contain('catenary stream erase history')
       expect(await table.table().get('capital')).to.equal(undefined)
-      expect((await collect(table.stream({ fresh: true }))).map(block => block.record().value == null)).to.deep.equal([
-        true
-      ])
       expect(await valuesOf(history)).to.deep.equal(['London'])
     })
   })

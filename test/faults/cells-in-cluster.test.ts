@@ -236,10 +236,10 @@ describe('nodes with cells', () => {
       return await stateErased(peer, request, signal)
     }
     Object.assign(connector, { stateErased: refusing })
-    const { nodes, missing } = await (await auditor.openStream('orders')).erasures.report()
+    const { state, places } = await (await auditor.openStream('orders')).erasures.report()
 
-    expect({ nodes, missing: missing.map(({ peerId }) => auditor.cluster.nameOf(peerId)) })
-      .to.deep.equal({ nodes: 1, missing: ['node-1.1', 'node-2.1'] })
+    expect([state, places.filter(({ kind }) => kind === 'node').map(({ name }) => name)])
+      .to.deep.equal(['in progress', ['node-1.1', 'node-2.1']])
   })
 
   it('show the seal of a lock as soon as they report the lock', async () => {

@@ -9,6 +9,7 @@ import { collect } from '../client/support.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { VirtualCluster } from '../cluster/virtual-cluster.js'
 import { runCommand } from '../cluster/run-command.js'
+import { erasedInCluster } from '../cluster/erasure-reports.js'
 import type { Client, Stream, StreamSettings } from '../../src/api/surface.js'
 
 const KIB = 1024
@@ -117,8 +118,8 @@ describe('a compaction', () => {
     await piping
     await Promise.all([source.compact(), target.compact()])
 
-    await catenary('stream erase source --record-key ada --derived --now --no-tombstone')
-    await Promise.all([source.erasures.gone(), target.erasures.gone()])
+    await catenary('stream erase source --record-key ada --now --no-tombstone')
+    await erasedInCluster(source)
     expect([await valuesOf(source), await valuesOf(target)]).to.deep.equal([['public'], ['public']])
   })
 

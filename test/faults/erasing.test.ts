@@ -123,7 +123,7 @@ describe('erased data', () => {
     for await (const { data } of stream.stream({ node: node.peerId })) {
       expect(Buffer.from(data).toString()).not.to.include(MARKER)
     }
-    expect((await stream.erasures.report()).missing.map(({ peerId }) => peerId)).to.include(node.peerId)
+    expect((await stream.erasures.report()).state).to.equal('in progress')
 
     await node.kill('SIGTERM')
     for (const name of (await readdir(node.data)).filter(name => name !== 'key')) {
@@ -136,7 +136,7 @@ describe('erased data', () => {
         (await readdir(join(node.data, 'streams', stream.id)).catch((): string[] => []))
           .some(name => name.startsWith('0000000001') && name.endsWith('.index'))
     )
-    await eventually('all nodes state it', async () => (await stream.erasures.report()).missing.length === 0)
+    await eventually('all nodes state it', async () => (await stream.erasures.report()).state === 'done')
     expect(await found(node)).to.deep.equal([])
   })
 
@@ -152,18 +152,18 @@ describe('erased data', () => {
           return false
         })
     )
-    await eventually('statements name it', async () => (await stream.erasures.report()).removed.includes(peerId))
+    await eventually('statements name it', async () => (await stream.erasures.report()).state === 'your action')
 
     await operator.cluster.forget(peerId)
     await eventually('no statement names it', async () => {
-      const { statements, removed } = await stream.erasures.report()
-      return statements.length === 2 && removed.length === 0
+      const { statements, state } = await stream.erasures.report()
+      return statements.length === 2 && state === 'done'
     })
   })
 
   it('is not waited for on that node by a client that still knows it', async () => {
     await cluster.nodes[2]!.kill('SIGKILL')
-    const { statements, missing } = await stream.erasures.gone({ signal: AbortSignal.timeout(patienceMs()) })
-    expect([statements.length, missing]).to.deep.equal([2, []])
+    const { statements, state } = await stream.erasures.gone({ signal: AbortSignal.timeout(patienceMs()) })
+    expect([statements.length, state]).to.deep.equal([2, 'done'])
   })
 })

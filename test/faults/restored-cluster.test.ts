@@ -29,6 +29,7 @@ import { loadKey, makeKey, OPERATOR_KEY_FILE, peerIdOf, signerOf } from '../../s
 import { segmentFilesOf } from '../features/backup/damage.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
+import { erasedInCluster } from '../cluster/erasure-reports.js'
 import type { Checkpoint } from '../../src/chain/index.js'
 import type { CatalogPlace, Client } from '../../src/api/surface.js'
 import type { CatalogActorOptions } from '../../src/cluster/catalog.js'
@@ -172,9 +173,8 @@ describe('a cluster that is restored from a backup', () => {
     await people.erase([(await people.append('a record')).token], { delayMs: 0 })
     const former = old.file.nodes[0]!.peerId
 
-    expect(JSON.stringify(await people.erasures.gone())).to.include(former)
+    expect(JSON.stringify(await erasedInCluster(people)), 'the stream is newer than the restore').not.to.include(former)
     await client.cluster.forget(former)
-    expect(JSON.stringify(await people.erasures.gone())).not.to.include(former)
   })
 
   it('tells a client that knows a lost segment of the catalog which recovery has cut it off', async () => {

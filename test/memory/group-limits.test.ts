@@ -5,7 +5,7 @@ import { whyFull } from '../../src/features/groups/rules/hand-out.js'
 import { countOf, heightsOf, runsOf } from '../../src/chain/heights.js'
 import { step, neededKeys, needsSource, CREDIT_MAX } from '../../src/features/groups/rules/step.js'
 import { snapshotOf } from '../../src/features/groups/rules/snapshot.js'
-import { DEAD_LETTERS_MAX, GROUP_TARGETS_MAX } from '../../src/chain/pb/options.pb.js'
+import { DEAD_LETTERS_MAX } from '../../src/chain/pb/options.pb.js'
 import type { Run } from '../../src/chain/heights.js'
 import type { GroupCommand, GroupEvent, GroupOrder, GroupReady } from '../../src/features/groups/rules/types.js'
 
@@ -80,25 +80,6 @@ describe('a group at its limits', () => {
     has({ type: 'credit', session: A, blocks: DEAD_LETTERS_MAX + 2 })
     released('deadLettered', 0, DEAD_LETTERS_MAX + 1)
     expect([state.deadLetters.size, state.blocks, state.free]).to.deep.equal([DEAD_LETTERS_MAX, 2, 2])
-  })
-
-  it("remembers the first targets of its transactions, and doesn't refuse further ones", () => {
-    begin(0)
-    const targets = Array.from({ length: GROUP_TARGETS_MAX + 1 }, (_, index) => `stream ${index}`)
-    has({ type: 'writing', targets })
-    expect([...state.targets]).to.deep.equal(targets.slice(0, -1))
-  })
-
-  it('forgets purged targets before its list of targets is full, but not afterwards', () => {
-    begin(0)
-    const targets = Array.from({ length: GROUP_TARGETS_MAX - 1 }, (_, index) => `stream ${index}`)
-    has({ type: 'writing', targets })
-    has({ type: 'writing', targets: ['new'], purged: targets.slice(0, 1) })
-    expect([...state.targets]).to.deep.equal([...targets.slice(1), 'new'])
-
-    has({ type: 'writing', targets: ['last', 'missed'] })
-    has({ type: 'writing', targets: ['later'], purged: targets.slice(1) })
-    expect([...state.targets]).to.deep.equal([...targets.slice(1), 'new', 'last'])
   })
 
   it('does not count blocks that handlers reject as failures', () => {

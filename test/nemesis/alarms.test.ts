@@ -17,6 +17,7 @@ describe("the nemesis's alert rules", () => {
   it("are all of the cluster's, except those about the machine, its version, certificates and backups", () => {
     expect(rules.ignored).to.deep.equal([
       'CatenaryNodeDown',
+      'CatenaryErasureUnfinished',
       'CatenaryCatalogLimitNear',
       'CatenaryRoomLow',
       'CatenarySystemLimitNear',

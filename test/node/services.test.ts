@@ -318,7 +318,6 @@ describe('the group service', () => {
       kafkaGroupConfigs: new Map(),
       whyGone: () => undefined,
       firstErasedIn: () => undefined,
-      isPurged: () => false,
       byName: () => ({ stream }) as NamedStream,
       byStream: () => undefined,
       partitionCount: () => 1,

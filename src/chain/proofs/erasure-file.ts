@@ -1,11 +1,12 @@
 /**
- * The file that shows a third party that data was destroyed (`docs/reference/formats.md`): readable JSON with the
- * erasures of one or more streams, the nodes' signed statements about them, and the seals that tie these nodes to each
- * stream's id.
+ * The file that shows a third party how far erasures are (`docs/reference/formats.md`): readable JSON with the report,
+ * the erasures of one or more streams, the nodes' signed statements about them, and the seals that tie these nodes to
+ * each stream's id.
  */
 import { InvalidProofError } from '../../base/errors.js'
 import { bytesEqual, fromText, toBase64, toText } from '../bytes.js'
 import { majority } from '../seals/descriptor.js'
+import { reportLines, reportOf } from './erasure-report.js'
 import { digestOfErasures, readErasureStatement } from './erasure-statement.js'
 import { decodeGenesis } from '../seals/genesis.js'
 import { Fields, jsonOf, linkIn, linkToJson, sealsOf, sealToJson } from './proof-file.js'
@@ -14,6 +15,7 @@ import { firstSegment } from '../seals/seal-chain.js'
 import { trusting } from '../seals/certificate.js'
 import { acceptedRecoveries } from '../seals/recovery.js'
 import type { VerifySignature } from '../seals/certificate.js'
+import type { JoinedReport } from './erasure-report.js'
 import type { ErasureStatement, StatedErasure } from './erasure-statement.js'
 import type { StreamId } from '../ids.js'
 import type { PartitionLink } from './partition-link.js'
@@ -26,15 +28,15 @@ const VERSION = 1
 /** number of bytes that `isErasureFile` needs */
 export const ERASURE_FILE_START_BYTES = 256
 
-/** The evidence that the due erasures of a stream are complete. */
+/** The evidence of how far the erasures of a stream are. */
 export interface ErasureEvidence {
-  /** the stream's genesis: its hash is the stream's id */
+  /** the stream's genesis, whose hash is the stream's id; empty for a removed stream, whose chain can't be read */
   readonly genesisBytes: Uint8Array
   /** the seals that lead to its newest segment, as in a `Proof` */
   readonly seals: readonly CertifiedSeal[]
   /** only for a partition after the first */
   readonly link?: PartitionLink
-  /** in the order of their requests */
+  /** those that are due, in the order of their requests */
   readonly erasures: readonly StatedErasure[]
   readonly statements: ReadonlyArray<ErasureStatement & { readonly signed: Uint8Array }>
 }
@@ -49,12 +51,9 @@ export interface ProvenErasures {
   /** false if the signers don't include a majority of its newest segment's shards: then they could be anyone */
   readonly isSignedByShards: boolean
   readonly erasures: readonly StatedErasure[]
-  /** the nodes that have destroyed the data of all of them */
   readonly statements: readonly ErasureStatement[]
-  /** peer ids of the cluster's other nodes */
-  readonly missing: readonly string[]
-  /** peer ids of removed nodes, whose data directories may still exist */
-  readonly removed: readonly string[]
+  /** what the statements say together. The data is only gone if its `state` is `done` */
+  readonly report: JoinedReport
 }
 
 /** Encodes the evidence for one or more streams as a file. */
@@ -68,7 +67,8 @@ export function isErasureFile (start: Uint8Array): boolean {
 }
 
 /**
- * Verifies a file of `encodeErasureFile`, without a cluster. Pass a stream's id, and check `isStreamConfirmed`.
+ * Verifies a file of `encodeErasureFile`, without a cluster. Pass a stream's id, and check `isStreamConfirmed`,
+ * `isSignedByShards` and the report's `state`.
  *
  * @throws {InvalidProofError} {@link InvalidCertificateError} {@link InvalidDescriptorError} naming the invalid part
  * @throws {RecoveryNotAcceptedError} if a stream's shards were named by a recovery whose id wasn't given
@@ -98,15 +98,21 @@ export async function readErasureFile (bytes: Uint8Array, verify: VerifySignatur
     throw new InvalidProofError(`version ${file.integer('version')} is not ${VERSION}`)
   }
   const streams = await Promise.all(file.list('streams').map(async stream => await evidenceOf(stream, verify)))
+  if (streams.some(({ statements }) => !hasOneOfEach(statements))) {
+    throw new InvalidProofError('it must have statements, and only one of each node')
+  }
   // this also rejects a repeated field, of which a person could read the one that a program ignores
   if (streams.length === 0 || withoutLayout(toText(bytes)) !== JSON.stringify(fileOf(streams))) {
     throw new InvalidProofError('its text does not match what the nodes have signed')
   }
 
+  const { reference } = streams[0]!.statements[0]!
   for (const { genesisBytes, erasures, statements } of streams) {
-    const { stream } = firstSegment(genesisBytes)
+    const { stream } = identityOf({ genesisBytes, statements })
     const digest = digestOfErasures(erasures)
-    const other = statements.find(each => each.stream !== stream || !bytesEqual(each.erasuresDigest, digest))
+    const other = statements.find(each =>
+      each.stream !== stream || each.reference !== reference || !bytesEqual(each.erasuresDigest, digest)
+    )
     if (other != null) {
       throw new InvalidProofError(`the statement of ${other.peerId} is about other erasures than the file lists`)
     }
@@ -115,12 +121,20 @@ export async function readErasureFile (bytes: Uint8Array, verify: VerifySignatur
   return streams
 }
 
-/** Verifies the chain of one stream's evidence, and that its statements leave no data. */
+function hasOneOfEach (statements: readonly ErasureStatement[]): boolean {
+  return statements.length > 0 && new Set(statements.map(({ peerId }) => peerId)).size === statements.length
+}
+
+/** Verifies the chain of one stream's evidence. */
 async function verifyErasures (
   { genesisBytes, seals, link, erasures, statements }: ErasureEvidence,
   verify: VerifySignature,
   { stream: expected, recoveries: accepted }: VerifyProofOptions
 ): Promise<ProvenErasures> {
+  const stated = { ...identityOf({ genesisBytes, statements }), erasures, statements, report: reportOf(statements) }
+  if (genesisBytes.length === 0) {
+    return { ...stated, isStreamConfirmed: stated.stream === expected, isSignedByShards: false }
+  }
   const first = firstSegment(genesisBytes)
   const { shards } = (await verifySeals(first, seals, verify)).descriptor
   const isStreamConfirmed = expected != null &&
@@ -128,35 +142,33 @@ async function verifyErasures (
   const linking = isStreamConfirmed ? await confirmStream(expected, { genesisBytes, seals, link }, verify) : []
   acceptedRecoveries([...linking, ...seals], accepted)
   const signers = new Set(statements.map(({ peerId }) => peerId))
-  if (signers.size === 0 || signers.size < statements.length) {
-    throw new InvalidProofError('it must have statements, and only one of each node')
-  }
-  for (const { peerId, left } of statements) {
-    if (left.length > 0) {
-      throw new InvalidProofError(`${peerId} states that it still has data in ${left.join(', ')}`)
-    }
-  }
+  const isSignedByShards = shards.filter(({ peerId }) => signers.has(peerId)).length >= majority(shards.length)
 
-  return {
-    stream: first.stream,
-    isStreamConfirmed,
-    name: first.descriptor.settings.name,
-    isSignedByShards: shards.filter(({ peerId }) => signers.has(peerId)).length >= majority(shards.length),
-    erasures,
-    statements,
-    missing: [...new Set(statements.flatMap(({ members }) => members))].filter(peerId => !signers.has(peerId)),
-    removed: [...new Set(statements.flatMap(({ removed }) => removed))]
+  return { ...stated, isStreamConfirmed, isSignedByShards }
+}
+
+/** Returns the id and the name of a partition. Those of a removed one are only the nodes' word. */
+function identityOf (
+  { genesisBytes, statements }: Pick<ErasureEvidence, 'genesisBytes' | 'statements'>
+): Pick<ProvenErasures, 'stream' | 'name'> {
+  if (genesisBytes.length === 0) {
+    const { stream, name } = statements[0]!
+    return { stream, name }
   }
+  const { stream, descriptor } = firstSegment(genesisBytes)
+
+  return { stream, name: descriptor.settings.name }
 }
 
 function fileOf (streams: readonly ErasureEvidence[]): object {
   return {
     type: TYPE,
     version: VERSION,
+    report: reportLines(reportOf(streams.flatMap(({ statements }) => statements))),
     streams: streams.map(({ genesisBytes, seals, link, erasures, statements }) => {
-      const { stream, descriptor } = firstSegment(genesisBytes)
+      const { stream, name } = identityOf({ genesisBytes, statements })
       return {
-        name: descriptor.settings.name,
+        name,
         stream,
         erasures: erasures.map(({ height, reference, by, requestedAt, ranges }) => ({
           erasure: height,
@@ -165,7 +177,7 @@ function fileOf (streams: readonly ErasureEvidence[]): object {
           requestedAt: timeToText(requestedAt),
           heights: ranges.map(({ from, to }) => to === from + 1 ? `${from}` : `${from}-${to - 1}`).join(', ')
         })),
-        destroyedBy: statements.map(({ peerId, time, signed }) => ({
+        statements: statements.map(({ peerId, time, signed }) => ({
           node: peerId,
           statedAt: timeToText(time),
           statement: toBase64(signed)
@@ -188,13 +200,13 @@ async function evidenceOf (fields: Fields, verify: VerifySignature): Promise<Era
       reference: erasure.text('reference'),
       by: erasure.text('requestedBy'),
       requestedAt: Date.parse(erasure.text('requestedAt')) * 1000,
-      ranges: erasure.text('heights').split(', ').map(range => {
+      ranges: erasure.text('heights').split(', ').filter(range => range !== '').map(range => {
         const [from, last = from] = range.split('-').map(Number) as [number, number?]
         return { from, to: last + 1 }
       })
     })),
     statements: await Promise.all(
-      fields.list('destroyedBy').map(async node => {
+      fields.list('statements').map(async node => {
         const signed = node.bytes('statement')
         return { ...await readErasureStatement(signed, {}, verify), signed }
       })

@@ -1,24 +1,20 @@
 /**
- * A node's signed statement that it has destroyed all data of a stream whose erasure was due. Companies keep it as
- * evidence that a person's data was deleted.
+ * A node's signed statement about the places that have, or had, the data of a stream's erasures. Companies keep the
+ * statements of all nodes as evidence that a person's data was deleted.
  */
 import { InvalidCertificateError } from '../../base/errors.js'
 import { concat, fromText } from '../bytes.js'
 import { decoded } from '../seals/decoding.js'
 import { ErasureStatement as PbStatement, SignedErasureStatement as PbSigned } from '../pb/catalog.pb.js'
-import { LEFT_MAX } from '../pb/options.pb.js'
 import { sha256 } from '../platform/sha256.js'
 import type { HeightRange } from '../frames/erased-form.js'
 import type { Height, Timestamp } from '../numbers.js'
 import type { Signer, VerifySignature } from '../seals/certificate.js'
-import type { ErasureStatement } from '../pb/catalog.pb.js'
+import type { ErasureStatement, StatedPlace } from '../pb/catalog.pb.js'
 
-export type { ErasureStatement }
+export type { ErasureStatement, StatedPlace }
 
 const DOMAIN = fromText('catenary/erased/1')
-
-/** An entry of a statement's `left` with these words names data that only an operator can remove, and tells how. */
-export const NEEDS_OPERATOR = 'needs an operator:'
 
 /** The part of an erasure that a statement covers. */
 export interface StatedErasure {
@@ -46,14 +42,10 @@ export function digestOfErasures (erasures: readonly StatedErasure[]): Uint8Arra
 }
 
 export async function signErasureStatement (
-  { left, ...rest }: Omit<ErasureStatement, 'peerId'>,
+  stated: Omit<ErasureStatement, 'peerId'>,
   signer: Signer
 ): Promise<Uint8Array> {
-  const statement = PbStatement.encode({
-    ...rest,
-    peerId: signer.peerId,
-    left: left.length <= LEFT_MAX ? left : [...left.slice(0, LEFT_MAX - 1), 'more segments than a statement can name']
-  })
+  const statement = PbStatement.encode({ ...stated, peerId: signer.peerId })
 
   return PbSigned.encode({ statement, signature: await signer.sign(concat([DOMAIN, statement])) })
 }

@@ -1,45 +1,37 @@
 /** The command that destroys the data of single blocks. */
 import { readFile } from 'node:fs/promises'
 import { resolve } from 'node:path'
-import { resolveLocation } from '../../features/archive/store/open-store.js'
-import { isGone } from '../../features/backup/sources/catalog-replay.js'
+import { NotAllowedError } from '../../base/errors.js'
+import { fromText, idToHash } from '../../chain/index.js'
+import { DELAY_MS } from '../../client/admin/erasures.js'
 import {
-  laterPartitionsInBackup,
-  openBackupOf,
-  recordsInBackup
-} from '../../features/backup/sources/records-in-backup.js'
-import { CatenaryError, NotAllowedError } from '../../base/errors.js'
-import { joined } from '../../chain/heights.js'
-import { fromText } from '../../chain/index.js'
-import { dueOf } from '../../client/admin/erasures.js'
-import {
-  blocksOfKey,
-  blocksOfSelector,
   checkErasure,
   checkSelectedKeys,
   deleteKey,
-  deleteUncoveredKeys,
-  requestsFor
+  requestAll,
+  searchKey,
+  searchSelector,
+  worthRequests
 } from '../../client/admin/key-erasure.js'
-import { rangesOfErasures } from '../../client/read/erasure-pages.js'
+import { NOTHING_SEARCHED } from '../../protocols/admin/nothing-searched.js'
 import { numberOption, textOption } from '../syntax/arguments.js'
 import { defineCommand } from '../command.js'
 import { isConfirmed } from '../output/confirm.js'
-import { groupResultsOf } from './groups/group-results.js'
-import { deleteCopiedKeys, findCopies, streamsWithCopies } from './pipelines/erase-copies.js'
+import { openErased } from './erased-partitions.js'
 import { onePartition } from '../options/open-stream.js'
 import { formatCount, formatTime } from '../syntax/sizes.js'
 import { UsageError } from '../syntax/usage-error.js'
 import { selectHeaderOption, whereOf } from '../options/record-selection.js'
 import { selectionOf } from '../../client/selection.js'
-import type { BackupFolder } from '../../features/backup/folder/backup-folder.js'
 import type { Selector } from '../../chain/records/selector.js'
 import type { SelectionArguments } from '../options/record-selection.js'
-import type { Height, StreamId } from '../../chain/index.js'
+import type { Height } from '../../chain/index.js'
 import type { Client, EraseOptions, Stream } from '../../api/surface.js'
+import type { FoundBlocks } from '../../client/admin/key-erasure.js'
 import type { Erasure } from '../../protocols/admin/service.js'
-import type { FoundBlocks } from './pipelines/erase-copies.js'
+import type { ClusterContext } from '../command.js'
 import type { Output, Terminal } from '../output/terminal.js'
+import type { ErasedPartition } from './erased-partitions.js'
 
 interface EraseArguments extends SelectionArguments {
   readonly stream: string
@@ -47,10 +39,8 @@ interface EraseArguments extends SelectionArguments {
   readonly list?: string
   readonly asEvents: boolean
   readonly tombstone: boolean
-  readonly backup?: string
   readonly reference?: string
   readonly now: boolean
-  readonly derived: boolean
   readonly cancel?: number
   readonly yes: boolean
 }
@@ -62,22 +52,13 @@ interface ErasePlan extends EraseArguments {
   readonly key: Uint8Array | undefined
 }
 
-/** The blocks to erase in one partition of the named stream. */
-interface SelectedBlocks extends FoundBlocks {
-  /**
-   * The number of selected records that a recovery has cut off, and that the backup still has. It is `unknown` if the
-   * partition has had a recovery, and no backup was searched.
-   */
-  readonly cutOff?: number | 'unknown'
-}
-
 type NamedErasure = Erasure & { readonly name: string }
 
 export const eraseCommand = defineCommand<EraseArguments>(
   'erase <stream> [blocks..]',
-  'destroy the data of single blocks on all nodes',
+  'destroy the data of single records, and all copies of it that the cluster knows',
   {
-    example: 'orders --record-key ada --derived',
+    example: 'orders --record-key ada --reference TICKET-9',
     options: cli =>
       cli
         .positional('stream', { type: 'string', demandOption: true, describe: "the stream's name or id" })
@@ -100,10 +81,6 @@ export const eraseCommand = defineCommand<EraseArguments>(
             'with --record-key alone, in a stream with a key index: first delete the key, so that views drop its value. The tombstone contains the key; --no-tombstone omits it'
         })
         .option(
-          'backup',
-          textOption('with --record-key or --header: also the trimmed records that only this backup still has')
-        )
-        .option(
           'reference',
           textOption('your own reference, e.g. the number of a ticket; no personal data')
         )
@@ -111,12 +88,6 @@ export const eraseCommand = defineCommand<EraseArguments>(
           type: 'boolean',
           default: false,
           describe: 'without the 24 hours in which it can be canceled; requires an admin'
-        })
-        .option('derived', {
-          type: 'boolean',
-          default: false,
-          describe:
-            'also what pipelines and dead-letter streams of this cluster made of these blocks; fails if it has to leave what transactions made'
         })
         .option(
           'cancel',
@@ -139,144 +110,99 @@ export const eraseCommand = defineCommand<EraseArguments>(
           'Name the blocks to erase: their tokens or heights, --list FILE, --record-key KEY, or --header NAME=VALUE'
         )
       }
-      if (given.backup != null && where == null) {
-        throw new UsageError('--backup searches for records, so it needs --record-key KEY or --header NAME=VALUE')
-      }
       if (given.asEvents && header == null) {
         throw new UsageError('--as-events needs --header NAME=VALUE')
       }
       const selector = where && selectionOf(where, '--header').selector
       const plan = { ...given, selector, key: recordKey != null && header == null ? fromText(recordKey) : undefined }
 
-      return async ({ client, terminal, output }) => {
+      return async context => {
+        const { client, terminal, output } = context
+        const { stream, partitions } = await openErased(client, name, terminal.interrupt)
         if (cancel != null) {
-          await cancelErasure(client, name, cancel, terminal, output)
+          await cancelErasure(client, { name, partitions }, cancel, terminal, output)
           return
         }
-        await eraseBlocks(client, await blocksIn(client, plan, terminal), plan, terminal, output)
+        const erasures = stream == null
+          ? await eraseRemoved(partitions, plan, context)
+          : await eraseBlocks(stream, plan, context)
+        await output.summary({ erasures }, erasures.map(nextStepOf))
       }
     }
   }
 )
 
 async function eraseBlocks (
-  client: Client,
-  found: readonly SelectedBlocks[],
-  given: ErasePlan,
-  terminal: Terminal,
-  output: Output
-): Promise<void> {
-  const { stream: name, selector, key, now, derived, yes } = given
+  stream: Stream,
+  plan: ErasePlan,
+  { terminal, output }: ClusterContext
+): Promise<NamedErasure[]> {
+  const { selector, key, now, reference } = plan
   const signal = terminal.interrupt
-  const { copies = [], unsearched = [], affected = [] } = derived
-    ? await findCopies(client, found, signal, selector)
-    : {}
-  const groups = derived ? await groupResultsOf(client, affected, signal) : { unsearched: [], notes: [] }
-  const left = [...unsearched, ...groups.unsearched, ...found.flatMap(describeCutOff)]
-  for (const note of groups.notes) {
-    output.note(note)
-  }
-  const trimmed = found.flatMap(({ stream: { name }, unsearchedBelow: below }) =>
-    below == null ? [] : [{ name, below }]
-  )
-  for (const { name, below } of trimmed) {
-    output.note(
-      `${name} is trimmed below height ${below}. Backups may still have older records with this ${
-        key == null ? 'header' : 'key'
-      }: to erase them as well, add --backup DIRECTORY`
-    )
-  }
-  if (found.some(({ cutOff }) => cutOff === 'unknown')) {
-    output.note(
-      `${name} was restored or recovered. Backups may still have records that were cut off then: to check that, add --backup DIRECTORY`
-    )
-  }
-  const wanted = [...found, ...copies].filter(({ blocks }) => blocks.length > 0)
-  if (wanted.length === 0) {
-    const elsewhere = await whereElseToLook(client, found, given, signal)
-    throw new Error([`nothing to erase: ${name} has no such records`, ...elsewhere, ...left].join('. '))
-  }
-  for (const { stream, blocks } of found) {
+  const found = selector == null
+    ? await namedBlocks(stream, plan, terminal)
+    : worthRequests(await searchedBlocks(stream, { key, selector }, signal))
+  for (const { partition, blocks } of found) {
     if (selector == null) {
-      await stream.parts.first.erasures.checkKeys(blocks.map(({ height }) => height), signal)
-    } else if (key == null && !given.asEvents) {
-      await checkSelectedKeys(stream.parts.first, blocks, signal)
+      await partition.erasures.checkKeys(blocks.map(({ height }) => height), signal)
+    } else if (key == null && !plan.asEvents) {
+      await checkSelectedKeys(partition, blocks, signal)
     }
   }
-  for (const { stream, blocks } of wanted) {
-    output.note(`to erase: ${formatCount(blocks.length, 'block')} of ${stream.name}`)
+  for (const { partition, blocks, hasUnsearched } of found) {
+    output.note(`to erase: ${formatCount(blocks.length, 'record')} of ${partition.name}`)
+    if (hasUnsearched === true) {
+      output.note(
+        `${partition.name} has lost records, which can't be searched. The erasure is done once all files with those records are deleted`
+      )
+    }
   }
-  const withCopies = derived ? [] : await streamsWithCopies(wanted, signal)
-  if (withCopies.length > 0) {
-    output.note(`${withCopies.join(', ')} may have copies. To erase them as well, add --derived`)
-  }
-  if (!yes && !await isConfirmed(now ? 'Destroy their data now?' : 'Destroy their data in 24 hours?', terminal)) {
-    throw new Error('nothing was requested: it was not confirmed')
-  }
+  await confirm(plan, terminal)
 
-  const options = { reference: given.reference, ...now ? { delayMs: 0 } : {}, signal }
-  if (key != null && given.tombstone) {
+  const options = { reference, ...now ? { delayMs: 0 } : {}, signal }
+  if (key != null && plan.tombstone) {
     await writeTombstones(found, key, options, output)
   }
-  if (given.tombstone) {
-    left.push(...await writeTombstonesOfCopies(copies, key != null, options, output))
-  }
-
   const requested: NamedErasure[] = []
-  for (const part of wanted) {
-    try {
-      for (const named of requestsFor(part.blocks)) {
-        requested.push({
-          ...await part.stream.parts.first.erasures.requestPart(named, options),
-          name: part.stream.name
-        })
-      }
-    } catch (err) {
-      if (requested.length === 0 || !(err instanceof CatenaryError)) {
-        throw err
-      }
-      left.push(`${part.stream.name} can't be erased: ${err.message}`)
-    }
+  for (const one of found) {
+    requested.push(...(await requestAll(one, options)).map(erasure => ({ ...erasure, name: one.partition.name })))
   }
-  await output.summary({ erasures: requested, withCopies, trimmed, left }, requested.map(nextStepOf))
-  if (left.length > 0) {
-    throw new Error(`the erasure is incomplete. ${left.join('. ')}`)
-  }
+
+  return requested
 }
 
-/** An erasure can't name the records that a recovery has cut off, because the stream has no blocks at their heights. */
-function describeCutOff ({ stream, cutOff = 0 }: SelectedBlocks): string[] {
-  if (cutOff === 0 || cutOff === 'unknown') {
-    return []
+/** Records a request in a removed stream, so that its report names the places that can bring the records back. */
+async function eraseRemoved (
+  partitions: readonly ErasedPartition[],
+  plan: ErasePlan,
+  { client, terminal, output }: ClusterContext
+): Promise<NamedErasure[]> {
+  const { stream: name, selector, now, reference = '' } = plan
+  const signal = terminal.interrupt
+  if (selector == null) {
+    throw new Error(`${name} is removed, so its records can't be named. Undelete it, or use --record-key or --header`)
   }
-  const records = formatCount(cutOff, 'such record')
+  output.note(
+    `${name} is removed, and can't be searched. The erasure is done once no node and no backup has the stream`
+  )
+  await confirm(plan, terminal)
+  const [, , catalog] = client.admin
+  const nothing = { runs: new Uint8Array(0), lastHash: new Uint8Array(0), searchedFrom: NOTHING_SEARCHED }
+  const requested: NamedErasure[] = []
+  for (const { id, erasures } of partitions) {
+    const erasureRequested = { ...nothing, streamId: idToHash(id), delayMs: now ? 0 : DELAY_MS, reference }
+    const height = await catalog.command({ erasureRequested }, signal)
+    requested.push({ ...await erasures.requestAt(height, signal), name })
+  }
 
-  return [
-    `The backup has ${records} of ${stream.name} that a restore or a recovery has cut off, and no erasure reaches those. To delete them with all earlier runs: catenary backup DIRECTORY --keep 1`
-  ]
+  return requested
 }
 
-/** Returns sentences about the places that may still have records, after a search of the stream has found none. */
-async function whereElseToLook (
-  client: Client,
-  found: readonly FoundBlocks[],
-  given: EraseArguments,
-  signal: AbortSignal
-): Promise<string[]> {
-  const { stream: name } = given
-  const isCompacted = found.some(({ stream }) => stream.settings.compact != null)
-  const superseded = isCompacted && given.recordKey != null
-    ? [
-      `If a compaction has dropped the key, trimmed files may still have its values. To destroy those too, write a tombstone and erase again: catenary table delete ${name} KEY`
-    ]
-    : []
-  const cutOff = (await client.recoveriesOf(name, { signal }).catch(() => [])).length === 0
-    ? []
-    : [
-      `An archive may still have records that a recovery has cut off. To delete those: catenary archive discard ${name}`
-    ]
-
-  return [...superseded, ...cutOff]
+async function confirm ({ now, yes }: ErasePlan, terminal: Terminal): Promise<void> {
+  const question = `Destroy their data, and all copies of it, ${now ? 'now' : 'in 24 hours'}?`
+  if (!yes && !await isConfirmed(question, terminal)) {
+    throw new Error('nothing was requested: it was not confirmed')
+  }
 }
 
 /** Deletes the key wherever a table may have it. */
@@ -286,12 +212,12 @@ async function writeTombstones (
   options: EraseOptions,
   output: Output
 ): Promise<void> {
-  for (const { stream, blocks } of found.filter(({ stream, blocks }) =>
-    stream.settings.keyIndex === true && blocks.length > 0
-  )) {
+  for (
+    const one of found.filter(({ partition, blocks }) => partition.settings.keyIndex === true && blocks.length > 0)
+  ) {
     // a refused erasure must not delete the key
-    await checkErasure(stream.parts.first, blocks, options)
-    const height = await deleteKey(stream.parts.first, key, options.signal).catch((err: unknown) => {
+    await checkErasure(one, options)
+    const height = await deleteKey(one.partition, key, options.signal).catch((err: unknown) => {
       throw err instanceof NotAllowedError
         ? new Error(`nothing was requested: ${err.message}. To erase without a tombstone, add --no-tombstone`, {
           cause: err
@@ -300,42 +226,10 @@ async function writeTombstones (
     })
     if (height != null) {
       output.note(
-        `deleted the key in ${stream.name}: its tombstone at height ${height} still contains the key itself`
+        `deleted the key in ${one.partition.name}: its tombstone at height ${height} still contains the key itself`
       )
     }
   }
-}
-
-/**
- * Deletes the keys of copies in tables. Returns a sentence for each table in which that has failed.
- *
- * @param isByKey - if false, only those keys are deleted whose earlier values would return
- */
-async function writeTombstonesOfCopies (
-  copies: readonly FoundBlocks[],
-  isByKey: boolean,
-  options: EraseOptions & { readonly signal: AbortSignal },
-  output: Output
-): Promise<string[]> {
-  const failures: string[] = []
-  for (const part of copies.filter(({ stream }) => stream.settings.keyIndex === true)) {
-    try {
-      await checkErasure(part.stream.parts.first, part.blocks, options)
-      const deleted = isByKey
-        ? await deleteCopiedKeys(part, options.signal)
-        : await deleteUncoveredKeys(part.stream.parts.first, part.blocks, options.signal)
-      if (deleted > 0) {
-        output.note(`deleted ${formatCount(deleted, 'key')} in ${part.stream.name}, whose tombstones contain the keys`)
-      }
-    } catch (err) {
-      if (!(err instanceof CatenaryError)) {
-        throw err
-      }
-      failures.push(`Open views of ${part.stream.name} keep the values until they are restarted: ${err.message}`)
-    }
-  }
-
-  return failures
 }
 
 function nextStepOf ({ height, name, due, dueAt }: NamedErasure): string {
@@ -347,89 +241,35 @@ function nextStepOf ({ height, name, due, dueAt }: NamedErasure): string {
 }
 
 /** Returns the blocks that the arguments name, which may be in several partitions. */
-async function blocksIn (
-  client: Client,
-  { stream: name, blocks = [], list, selector, key, backup, derived }: ErasePlan,
+async function namedBlocks (
+  stream: Stream,
+  { blocks = [], list }: ErasePlan,
   { cwd, interrupt: signal }: Terminal
-): Promise<SelectedBlocks[]> {
-  if (selector == null) {
-    const texts = list == null ? blocks : (await readFile(resolve(cwd, list), 'utf8')).split('\n')
-    const named = await byPartition(
-      await client.openStream(name, { signal }),
-      texts.map(text => text.trim()).filter(text => text !== ''),
-      signal
-    )
-    return await Promise.all([...named].map(async ([stream, texts]) => await blocksNamed(stream, texts, signal)))
+): Promise<FoundBlocks[]> {
+  const lines = list == null ? blocks : (await readFile(resolve(cwd, list), 'utf8')).split('\n')
+  const texts = lines.map(text => text.trim()).filter(text => text !== '')
+  if (texts.length === 0) {
+    throw new Error(`nothing to erase: ${list ?? 'the command'} names no records`)
   }
+  const named = await byPartition(stream, texts, signal)
 
-  const found: SelectedBlocks[] = []
-  let folder: BackupFolder | undefined
-  for (const stream of (await client.openStream(name, { signal })).partitions) {
-    if (stream.settings.content !== 'records') {
-      const flag = key == null ? '--header' : '--record-key'
-      throw new UsageError(`${flag}: ${stream.name} is a stream of bytes, whose blocks have no keys or headers`)
-    }
-    const kept = key == null
-      ? await blocksOfSelector(stream.parts.first, selector, signal)
-      : await blocksOfKey(stream.parts.first, key, signal)
-    // asked afterwards, so that blocks which are trimmed meanwhile aren't missed
-    const descriptor = await stream.parts.first.provenDescriptor(signal)
-    const below = Math.min(descriptor.firstKept?.height ?? 0, kept[0]?.height ?? Infinity)
-    const recoveries = descriptor.lastRecovery == null ? [] : await stream.parts.first.recoveries({ signal })
-    const gaps = recoveries.map(({ cut, resumeAt }) => ({ from: cut, to: resumeAt }))
-    const ranges = joined([{ from: 0, to: below }, ...gaps].filter(({ from, to }) => from < to))
-    let inBackup: Awaited<ReturnType<typeof recordsInBackup>> = []
-    if (backup != null && ranges.length > 0) {
-      folder ??= await openBackupOf(await clusterOf(client, signal), resolveLocation(cwd, backup))
-      inBackup = await recordsInBackup(folder, { stream: stream.id, selector, ranges }, signal)
-    }
-    const trimmed = inBackup.filter(({ height }) => height < below)
-    let cutOff = inBackup.length - trimmed.length
-    if (folder != null && gaps.length > 0 && stream.settings.partition == null) {
-      cutOff += await countInLostPartitions(client, folder, { stream, selector }, signal)
-    }
-    // an erased record has no key any longer, so the copies of all erased ones are wanted
-    const erased = derived ? rangesOfErasures(dueOf(await stream.erasures.summary({ signal }))) : []
-    found.push({
-      stream,
-      blocks: [...trimmed, ...kept],
-      erased,
-      cutOff: backup == null && gaps.some(({ to }) => to > below) ? 'unknown' : cutOff,
-      unsearchedBelow: below > 0 && backup == null ? below : undefined
-    })
-  }
-
-  return found
+  return await Promise.all([...named].map(async ([stream, texts]) => await blocksNamed(stream, texts, signal)))
 }
 
-/**
- * Counts a backup's selected records in the partitions that a stream no longer has. A purged stream loses partitions if
- * it returns from a run from before they were added.
- */
-async function countInLostPartitions (
-  client: Client,
-  backup: BackupFolder,
-  { stream, selector }: { readonly stream: Stream, readonly selector: Selector },
+/** Searches each partition for the records of a key, or else for those of a selector. */
+async function searchedBlocks (
+  stream: Stream,
+  { key, selector }: { readonly key: Uint8Array | undefined, readonly selector: Selector },
   signal: AbortSignal
-): Promise<number> {
-  const search = { selector, ranges: [{ from: 0, to: Infinity }] }
-  let count = 0
-  for (const partition of await laterPartitionsInBackup(backup, stream.id)) {
-    try {
-      await client.openPartition(partition, { signal })
-    } catch (err) {
-      if (!isGone(err)) {
-        throw err
-      }
-      count += (await recordsInBackup(backup, { ...search, stream: partition }, signal)).length
-    }
+): Promise<FoundBlocks[]> {
+  if (stream.settings.content !== 'records') {
+    const flag = key == null ? '--header' : '--record-key'
+    throw new UsageError(`${flag}: ${stream.name} is a stream of bytes, whose blocks have no keys or headers`)
   }
 
-  return count
-}
-
-async function clusterOf (client: Client, signal: AbortSignal): Promise<StreamId> {
-  return (await client.status({ signal })).find(({ status }) => status != null)!.status!.cluster
+  return await stream.parts.each(async partition =>
+    key == null ? await searchSelector(partition, selector, signal) : await searchKey(partition, key, signal)
+  )
 }
 
 /** Finds the partition of each token. @param texts - heights and tokens */
@@ -467,20 +307,21 @@ async function blocksNamed (stream: Stream, texts: readonly string[], signal: Ab
     }
   }
 
-  return { stream, blocks: [...found.values()].sort((a, b) => a.height - b.height) }
+  return { partition: stream.parts.first, blocks: [...found.values()].sort((a, b) => a.height - b.height) }
 }
 
 async function cancelErasure (
   client: Client,
-  name: string,
+  { name, partitions }: { readonly name: string, readonly partitions: readonly ErasedPartition[] },
   erasure: number,
   { interrupt: signal }: Terminal,
   output: Output
 ): Promise<void> {
-  for (const stream of (await client.openStream(name, { signal })).partitions) {
-    if ((await stream.erasures.list({ signal })).some(({ height }) => height === erasure)) {
-      await stream.erasures.cancel(erasure, { signal })
-      await output.summary({ name: stream.name, canceled: erasure }, [`canceled erasure ${erasure} of ${stream.name}`])
+  const [, , catalog] = client.admin
+  for (const { name, erasures } of partitions) {
+    if ((await erasures.list({ signal })).some(({ height }) => height === erasure)) {
+      await catalog.command({ erasureCanceled: { erasure } }, signal)
+      await output.summary({ name, canceled: erasure }, [`canceled erasure ${erasure} of ${name}`])
       return
     }
   }

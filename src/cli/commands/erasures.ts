@@ -1,28 +1,41 @@
-/** The command that shows how far erasures are, and writes the evidence that they are complete. */
+/** The command that shows how far erasures are, and writes the nodes' statements as evidence. */
 import { writeFile } from 'node:fs/promises'
 import { resolve } from 'node:path'
-import { encodeErasureFile, toBase64, toHex } from '../../chain/index.js'
+import { BusyError } from '../../base/errors.js'
+import { systemClock } from '../../base/clock.js'
+import { retry } from '../../base/retry.js'
+import { describePlace, encodeErasureFile, reportLines, toBase64, toHex } from '../../chain/index.js'
+import { joinedReport } from '../../client/admin/erasure-reports.js'
 import { erasureStateOf } from '../../client/admin/erasure-state.js'
 import { textOption } from '../syntax/arguments.js'
 import { defineCommand } from '../command.js'
-import { formatCount, formatTime } from '../syntax/sizes.js'
+import { formatTime } from '../syntax/sizes.js'
+import { exitUnlessDone } from '../output/erasure-outcome.js'
 import { makeTable } from '../output/table.js'
 import { learnKeyNames } from '../options/key-arguments.js'
-import type { ErasureProgress, ErasureReport, Stream } from '../../api/surface.js'
+import { openErased } from './erased-partitions.js'
+import type { ErasureReport, GoneOptions } from '../../api/surface.js'
+import type { ErasureEvidence } from '../../chain/index.js'
 import type { Erasure } from '../../protocols/admin/service.js'
 import type { Output } from '../output/terminal.js'
+import type { ErasedPartition } from './erased-partitions.js'
 
-interface StreamReport {
-  readonly stream: Stream
+/** The nodes' statements differ if an erasure becomes due between them. They are then asked again. */
+const STATEMENT_ATTEMPTS = 5
+
+interface PartitionReport {
+  readonly name: string
   readonly erasures: readonly Erasure[]
   readonly report: ErasureReport
+  /** only if it was asked for, and the partition has an erasure that isn't canceled */
+  readonly evidence: ErasureEvidence | undefined
 }
 
 export const erasuresCommand = defineCommand(
   'erasures <stream>',
-  "list a stream's erasures, and the nodes that have destroyed the data",
+  "list a stream's erasures, and report each place that has, or had, their data",
   {
-    example: 'orders --wait --statement erased.json',
+    example: 'orders --reference TICKET-9 --wait --statement erased.json',
     options: cli =>
       cli
         .positional('stream', {
@@ -30,72 +43,98 @@ export const erasuresCommand = defineCommand(
           demandOption: true,
           describe: "the stream's name or id"
         })
+        .option('reference', textOption('only the erasures that were requested with this reference'))
         .option('wait', {
           type: 'boolean',
           default: false,
-          describe: 'wait until all of them are due, and every node has destroyed the data'
+          describe: 'wait until they are done. Exits with 1 if only actions of people remain, and with 2 for kept data'
         })
-        .option('statement', textOption("write the nodes' signed statements to this file, which verify-proof checks")),
-    run: ({ stream: name, wait, statement }) => async ({ client, terminal, output }) => {
+        .option('statement', textOption('write the signed report to this file, which verify-proof checks')),
+    run: ({ stream: name, reference, wait, statement }) => async ({ client, terminal, output }) => {
       const { cwd, interrupt: signal } = terminal
-      const all: StreamReport[] = []
-      const streams = (await client.openStream(name, { signal })).partitions
-      for (const stream of streams) {
-        const report = wait
-          ? await stream.erasures.gone({ onProgress: progressNotes(stream, output), signal })
-          : await stream.erasures.report({ signal })
-        all.push({ stream, report, erasures: await stream.erasures.list({ signal }) })
+      const onProgress = wait ? progressNotes(output) : undefined
+      const all: PartitionReport[] = []
+      for (const partition of (await openErased(client, name, signal)).partitions) {
+        all.push(await reportOn(partition, { reference, onProgress, signal }, statement != null))
       }
+      const reported = all.filter(({ erasures }) => erasures.some(({ canceled }) => canceled == null))
+      if (reference != null && all.every(({ erasures }) => erasures.length === 0)) {
+        throw new Error(`${name} has no erasure with the reference ${reference}. To list all, omit --reference`)
+      }
+      const report = reported.length === 0 ? undefined : joinedReport(reported.map(({ report }) => report))
       await learnKeyNames({ client, terminal, output })
       await output.result(
-        streams.length === 1 ? jsonOf(all[0]!) : { partitions: all.map(jsonOf) },
-        all.flatMap(one => [...all.length > 1 ? [`${one.stream.name}:`] : [], ...linesOf(one, output)]).join('\n')
+        all.length === 1 ? jsonOf(all[0]!) : { ...reportJson(report), partitions: all.map(jsonOf) },
+        [...tablesOf(name, all, output), ...report == null ? [] : reportLines(report)].join('\n')
       )
       if (statement != null) {
-        await writeStatement(resolve(cwd, statement), all, signal)
-        output.note(`wrote ${statement}. To check it: catenary verify-proof ${statement}`)
-        if (all.some(({ erasures, report }) => erasures.some(one => erasureStateOf(one, report) === 'in progress'))) {
-          throw new Error(`${statement} is incomplete, because not all nodes have destroyed the data. Add --wait`)
+        if (report == null) {
+          throw new Error(`no statement was written, because ${name} has no erasure`)
         }
+        await writeFile(resolve(cwd, statement), encodeErasureFile(reported.map(({ evidence }) => evidence!)))
+        output.note(`wrote ${statement}. To check it: catenary verify-proof ${statement}`)
+      }
+      if (wait && report != null) {
+        exitUnlessDone(report)
       }
     }
   }
 )
 
+/** Reports on one partition. With `onProgress`, it waits until no place is waiting. */
+async function reportOn (
+  { name, erasures: handle }: ErasedPartition,
+  { reference, onProgress, signal }: GoneOptions,
+  withEvidence: boolean
+): Promise<PartitionReport> {
+  const isFinal = (err: unknown): boolean => !(err instanceof BusyError)
+
+  return await retry(async () => {
+    // The list comes first, so that the report covers all of it.
+    const isSelected = (erasure: Erasure): boolean => erasure.reference === (reference ?? erasure.reference)
+    const wanted = (await handle.list({ signal })).filter(isSelected)
+    const isActive = wanted.some(({ canceled }) => canceled == null)
+    const report = onProgress == null || !isActive
+      ? await handle.report({ reference, signal })
+      : await handle.settled({ reference, onProgress, signal })
+    const erasures = onProgress == null ? wanted : (await handle.list({ signal })).filter(isSelected)
+    if (erasures.some(({ canceled }) => canceled == null) && report.statements.every(isEmpty)) {
+      throw new Error(`the erasures of ${name} with this reference are too old to be reported alone. Omit --reference`)
+    }
+    const evidence = withEvidence && isActive ? await handle.evidence(report, { signal }) : undefined
+
+    return { name, erasures, report, evidence }
+  }, { clock: systemClock, attempts: STATEMENT_ATTEMPTS, isFinal, signal })
+}
+
+function isEmpty ({ reference, places }: ErasureReport['statements'][number]): boolean {
+  return reference != null && places.length === 0
+}
+
 /** Returns a function that prints what is being waited for, whenever that changes. */
-function progressNotes ({ name }: Stream, output: Output): (progress: ErasureProgress) => void {
+function progressNotes (output: Output): (report: ErasureReport) => void {
   let printed: readonly string[] = []
 
-  return ({ pending, missing }) => {
-    const notes = [
-      ...pending.map(({ height, dueAt }) =>
-        `waiting for erasure ${height} of ${name}, which is due at ${formatTime(dueAt)}`
-      ),
-      ...missing.map(({ peerId, reason }) => `waiting for ${output.named(peerId)}: ${reason}`)
-    ]
-    notes.filter(note => !printed.includes(note)).forEach(note => {
+  return ({ places }) => {
+    const notes = places.filter(({ state }) => state === 'waiting').map(place => `waiting for ${describePlace(place)}`)
+    for (const note of notes.filter(note => !printed.includes(note))) {
       output.note(note)
-    })
+    }
     printed = notes
   }
 }
 
-async function writeStatement (path: string, all: readonly StreamReport[], signal: AbortSignal): Promise<void> {
-  const erased = all.filter(({ erasures }) => erasures.some(({ due }) => due != null))
-  if (erased.length === 0) {
-    throw new Error('no statement was written, because no erasure is due yet')
+function tablesOf (name: string, all: readonly PartitionReport[], output: Output): string[] {
+  const listed = all.filter(({ erasures }) => erasures.length > 0)
+  if (listed.length === 0) {
+    return [`no data of ${name} was erased`]
   }
-  const evidence = await Promise.all(
-    erased.map(async ({ stream, report }) => await stream.erasures.evidence(report, { signal }))
-  )
-  await writeFile(path, encodeErasureFile(evidence))
+
+  return listed.flatMap(one => [...all.length > 1 ? [`${one.name}:`] : [], tableOf(one, output)])
 }
 
-function linesOf ({ stream, erasures, report }: StreamReport, output: Output): string[] {
-  if (erasures.length === 0) {
-    return [`no data of ${stream.name} was erased`]
-  }
-  const table = makeTable(['erasure', 'state', 'blocks', 'requested', 'by', 'reference'])
+function tableOf ({ erasures, report }: PartitionReport, output: Output): string {
+  const table = makeTable(['erasure', 'state', 'records', 'requested', 'by', 'reference'])
   for (const erasure of erasures) {
     const { height, dueAt, blocks, requestedAt, by, reference } = erasure
     const state = erasureStateOf(erasure, report)
@@ -103,26 +142,24 @@ function linesOf ({ stream, erasures, report }: StreamReport, output: Output): s
     table.push([height, shown, blocks, formatTime(requestedAt), output.named(by), reference])
   }
 
-  return erasures.every(({ due }) => due == null) ? [table.toString()] : [
-    table.toString(),
-    `${formatCount(report.nodes, 'node')} stated that all due data is destroyed`,
-    ...report.missing.map(({ peerId, reason }) => `missing: ${output.named(peerId)}: ${reason}`),
-    ...report.removed.map(peerId =>
-      `removed: ${peerId} may still have the data. Delete its data directory, then run: catenary node forget ${peerId}`
-    )
-  ]
+  return table.toString()
 }
 
-function jsonOf ({ stream, erasures, report }: StreamReport): object {
+function jsonOf ({ name, erasures, report }: PartitionReport): object {
   return {
-    name: stream.name,
+    name,
     erasures: erasures.map(erasure => ({ ...erasure, state: erasureStateOf(erasure, report) })),
+    ...reportJson(report),
     statements: report.statements.map(statement => ({
       ...statement,
       erasuresDigest: toHex(statement.erasuresDigest),
       signed: toBase64(statement.signed)
-    })),
-    missing: report.missing,
-    removed: report.removed
+    }))
   }
+}
+
+function reportJson (report: ErasureReport | undefined): object {
+  const { state = 'done', places = [], groups = [] } = report ?? {}
+
+  return { state, places, groups }
 }

@@ -4,6 +4,7 @@ import { withNodeNames } from '../../base/node-names.js'
 import { onOneLine, withVisibleControls } from '../../base/visible.js'
 import { AdvisedError, UnfinishedError } from './unfinished-error.js'
 import { UsageError } from '../syntax/usage-error.js'
+import { DataKeptError } from './erasure-outcome.js'
 import type { Readable, Writable } from 'node:stream'
 import type { NameOfNode } from '../../base/node-names.js'
 import type { LogLevel } from '../../observe/levels.js'
@@ -168,9 +169,9 @@ function adviceOn (err: unknown): string[] {
     : [`to list the existing ones: catenary ${kind} list ${owner}`]
 }
 
-/** Returns 2 for an invalid command line, 1 for all other errors. */
+/** Returns 2 for an invalid command line and for an erasure with kept data, and 1 for all other errors. */
 export function exitCodeOf (err: unknown): number {
-  return err instanceof UsageError ? 2 : 1
+  return err instanceof UsageError || err instanceof DataKeptError ? 2 : 1
 }
 
 /** Removes the start of a message if it repeats the name of the error, as in `InvalidToken: Invalid token: …`. */

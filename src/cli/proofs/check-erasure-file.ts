@@ -1,7 +1,8 @@
 import { InvalidProofError } from '../../base/errors.js'
-import { verifyErasureFile } from '../../chain/index.js'
+import { reportLines, reportOf, verifyErasureFile } from '../../chain/index.js'
 import { countOf } from '../../chain/heights.js'
 import { verifySignature } from '../../transport/signatures.js'
+import { exitUnlessDone } from '../output/erasure-outcome.js'
 import { formatCount, formatTime } from '../syntax/sizes.js'
 import { onlyGiven } from '../../base/undefined-options.js'
 import { isMerged } from '../../protocols/admin/merged-erasure.js'
@@ -12,7 +13,8 @@ import type { Output } from '../output/terminal.js'
  * Verifies and prints a file of `stream erasures --statement`.
  *
  * @param expected - id of one of its streams. Only that one and its partitions are reported
- * @throws {InvalidProofError} if it is invalid, or a node's statement is missing
+ * @throws {InvalidProofError} if it is invalid
+ * @throws as `exitUnlessDone`, after printing the report
  */
 export async function checkErasureFile (
   file: string,
@@ -29,9 +31,8 @@ export async function checkErasureFile (
   if (isStreamConfirmed && !streams.every(({ isSignedByShards }) => isSignedByShards)) {
     throw new InvalidProofError("the nodes that signed it don't include a majority of the stream's last shards")
   }
-  const missing = new Set(streams.flatMap(({ missing }) => missing))
-  const verdictIfComplete = isStreamConfirmed ? 'valid' : 'consistent'
-  const verdict = missing.size > 0 ? 'incomplete' : verdictIfComplete
+  const report = reportOf(streams.flatMap(({ statements }) => statements))
+  const verdict = isStreamConfirmed ? 'valid' : 'consistent'
   const unchecked = 'not checked: the id of the stream. Anyone can create a cluster with a stream of any name. ' +
     'To check it, pass the id that you know: --stream <id>'
   const others = all.length === streams.length
@@ -41,8 +42,9 @@ export async function checkErasureFile (
   await output.result(
     {
       isStreamConfirmed,
-      isComplete: missing.size === 0,
-      streams: streams.map(proven => ({
+      state: report.state,
+      places: report.places,
+      streams: streams.map(({ report: _, ...proven }) => ({
         ...proven,
         statements: proven.statements.map(({ peerId, time }) => ({ peerId, time }))
       }))
@@ -52,19 +54,18 @@ export async function checkErasureFile (
       ...isStreamConfirmed ? [] : [unchecked],
       ...others,
       ...streams.flatMap(linesOf),
-      "not checked: whether the nodes' statements are true, and whether the data has copies elsewhere"
+      ...reportLines(report),
+      "not checked: whether the nodes' statements are true"
     ].join('\n')
   )
-  if (missing.size > 0) {
-    throw new InvalidProofError(`it lacks ${formatCount(missing.size, 'statement')} of the cluster's nodes`)
-  }
+  exitUnlessDone(report)
 }
 
-function linesOf ({ stream, name, erasures, statements, missing, removed }: ProvenErasures): string[] {
+function linesOf ({ stream, name, erasures, statements }: ProvenErasures): string[] {
   return [
     `stream    ${name}, ${stream}`,
     ...erasures.map(({ height, reference, ranges, by, requestedAt }) => {
-      const blocks = formatCount(countOf(ranges), 'block')
+      const blocks = formatCount(countOf(ranges), 'record')
       if (isMerged({ height })) {
         return `erasures  ${reference}: ${blocks}, requested from ${formatTime(requestedAt)} on`
       }
@@ -72,8 +73,6 @@ function linesOf ({ stream, name, erasures, statements, missing, removed }: Prov
         formatTime(requestedAt)
       } by ${by}`
     }),
-    ...statements.map(({ peerId, time }) => `destroyed by ${peerId}, as stated at ${formatTime(time)}`),
-    ...missing.map(peerId => `missing   ${peerId} has not stated it`),
-    ...removed.map(peerId => `removed   ${peerId} has left the cluster, and may still have the data`)
+    ...statements.map(({ peerId, time }) => `signed by ${peerId} at ${formatTime(time)}`)
   ]
 }

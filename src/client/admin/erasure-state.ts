@@ -1,17 +1,23 @@
-/** The words with which the command line and the console say how far an erasure is. */
+/** The words with which the command line and the console say how far one erasure is. */
+import { concerns, stateOfPlaces } from '../../chain/proofs/erasure-report.js'
+import type { ReportState } from '../../chain/index.js'
 import type { Erasure } from '../../protocols/admin/service.js'
-import type { ErasureReport } from './erasures.js'
+import type { ErasureReport } from './erasure-reports.js'
 
-export type ErasureState = 'pending' | 'canceled' | 'due' | 'in progress' | 'done'
+export type ErasureState = 'pending' | 'canceled' | 'due' | ReportState
 
 /** @param report - of the erasure's partition. Without it, all that is known of an erasure is that it is due */
-export function erasureStateOf ({ due, canceled }: Erasure, report: ErasureReport | undefined): ErasureState {
+export function erasureStateOf (erasure: Erasure, report: ErasureReport | undefined): ErasureState {
+  const { due, canceled } = erasure
   if (due == null) {
     return canceled == null ? 'pending' : 'canceled'
   }
   if (report == null) {
     return 'due'
   }
+  if (report.statements.some(({ asOf }) => asOf <= due)) {
+    return 'in progress'
+  }
 
-  return report.missing.length === 0 && report.statements.every(({ asOf }) => asOf > due) ? 'done' : 'in progress'
+  return stateOfPlaces(report.places.filter(place => concerns(place, erasure)))
 }

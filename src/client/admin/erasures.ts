@@ -1,36 +1,15 @@
-/** Submits requests to destroy the data of blocks, and collects the nodes' signed statements that the data is gone. */
-import { pause } from '../../base/deadline.js'
-import {
-  BusyError,
-  CatenaryError,
-  ErasedError,
-  InvalidArgumentError,
-  NotAllowedError,
-  NotErasableError
-} from '../../base/errors.js'
-import { abortSignal, callback, listOf, Options, text, whole } from '../../base/options.js'
-import {
-  bytesEqual,
-  digestOfErasures,
-  idToHash,
-  keyOfRecord,
-  NEEDS_OPERATOR,
-  NONCE_BYTES,
-  parseToken,
-  readErasureStatement,
-  startHeightOf
-} from '../../chain/index.js'
+/** Submits requests to destroy the data of a partition's blocks. */
+import { BusyError, ErasedError, InvalidArgumentError, NotAllowedError, NotErasableError } from '../../base/errors.js'
+import { abortSignal, listOf, Options, text, whole } from '../../base/options.js'
+import { idToHash, keyOfRecord, parseToken, startHeightOf } from '../../chain/index.js'
 import { runsOf } from '../../chain/heights.js'
 import { encodeRuns } from '../../chain/run-codec.js'
-import { isMerged } from '../../protocols/admin/merged-erasure.js'
 import { RESTORE_REFERENCE } from '../../protocols/admin/restore-reference.js'
-import { allErasures, erasuresAt, erasureVotes, rangesOfErasures } from '../read/erasure-pages.js'
+import { erasureVotes, rangesOfErasures } from '../read/erasure-pages.js'
 import { hashAt } from '../read/hash-at.js'
 import { blockToErase } from '../validators.js'
-import { askAnyNode } from '../ask-any-node.js'
-import { NodeReports } from './node-reports.js'
+import { ErasureReports, REFERENCE_LENGTH_MAX } from './erasure-reports.js'
 import { ANY_HORIZON } from '../read/stream-reads.js'
-import { hostAmong } from '../../base/members.js'
 import { formatCount } from '../../base/format-count.js'
 import { uncoveredKeys } from './uncovered-keys.js'
 import type { OptionTable } from '../../base/options.js'
@@ -39,14 +18,11 @@ import type {
   CatalogChange,
   Descriptor,
   ErasureEvidence,
-  ErasureStatement,
   Height,
   HeightRange,
-  Settings,
-  StreamId
+  Settings
 } from '../../chain/index.js'
-import type { Erasure, ListErasuresRequest } from '../../protocols/admin/service.js'
-import type { PeerAddresses } from '../../protocols/directory/service.js'
+import type { Erasure } from '../../protocols/admin/service.js'
 import type { ClientContext } from '../client-context.js'
 import type { CallOptions } from '../options.js'
 import type { Prover } from '../read/prover.js'
@@ -54,19 +30,12 @@ import type { ReadOptions, StreamOptions } from '../read/read-options.js'
 import type { ReaderContext } from '../read/read-plan.js'
 import type { BlockToErase } from '../validators.js'
 import type { ReadBatch } from '../read/survivor-batch.js'
+import type { ErasureReport } from './erasure-reports.js'
 import type { LatestRecord } from './uncovered-keys.js'
 
 /** how long an erasure can be canceled, unless the caller chooses another time: 24 hours, in ms */
 export const DELAY_MS = 24 * 3_600_000
 const DELAY_MS_MAX = 365 * DELAY_MS
-const REFERENCE_LENGTH_MAX = 64
-/** pause between two requests for the nodes' statements that they have destroyed erased data, in ms */
-const ASK_EVERY_MS = 1_000
-/**
- * While `gone` waits, it polls only one node that still has erased data. After this many polls it asks all nodes again,
- * because that node may be waiting for another node that needs an operator, which only a full report shows.
- */
-const ASKS_PER_REPORT = 10
 
 export interface EraseOptions extends CallOptions {
   /**
@@ -82,18 +51,6 @@ export interface EraseOptions extends CallOptions {
   readonly reference?: string | undefined
 }
 
-/** What a call of `gone` is still waiting for. */
-export interface ErasureProgress {
-  /** erasures that can still be canceled. The nodes are only asked for their statements once this list is empty */
-  readonly pending: readonly Erasure[]
-  readonly missing: ErasureReport['missing']
-}
-
-export interface GoneOptions extends CallOptions {
-  /** called whenever the nodes were asked and the wait continues; must not throw */
-  readonly onProgress?: ((progress: ErasureProgress) => void) | undefined
-}
-
 /** @internal */
 export const ERASE_TABLE = {
   delayMs: whole(0, DELAY_MS_MAX).or(DELAY_MS),
@@ -102,43 +59,18 @@ export const ERASE_TABLE = {
 } satisfies OptionTable<EraseOptions>
 const ERASE_OPTIONS = new Options('erase', ERASE_TABLE)
 const SIGNAL_OPTIONS = {
-  erasures: new Options('erasures', { signal: abortSignal }),
   cancelErasure: new Options('cancelErasure', { signal: abortSignal }),
-  erasureReport: new Options('erasureReport', { signal: abortSignal }),
   evidence: new Options('erasures.evidence', { signal: abortSignal })
 }
-const GONE_OPTIONS = new Options(
-  'erasures.gone',
-  { onProgress: callback<(progress: ErasureProgress) => void>(), signal: abortSignal } satisfies OptionTable<
-    GoneOptions
-  >
-)
 const blocksToErase = listOf(blockToErase)
-
-/** The nodes' signed statements that they have destroyed erased data, and the nodes that haven't made one. */
-export interface ErasureReport {
-  /** the number of nodes all of whose cells have signed a statement. Each cell signs for its own files */
-  readonly nodes: number
-  /** the peer ids of those nodes @internal */
-  readonly finished: readonly string[]
-  /** signed statements of the nodes that have destroyed everything that was due in the stream */
-  readonly statements: ReadonlyArray<ErasureStatement & { readonly signed: Uint8Array }>
-  /** the nodes that have no entry in `statements`, each with the reason */
-  readonly missing: ReadonlyArray<{ readonly peerId: string, readonly reason: string }>
-  /**
-   * peer ids of removed nodes, which keep their data directories and erase nothing. Delete these directories, and
-   * confirm that with `cluster.forget`
-   */
-  readonly removed: readonly string[]
-}
 
 interface Submission {
   /** whether to refuse an erasure that would bring an earlier value of a key back */
   readonly checksKeys: boolean
   readonly dryRun?: boolean
+  /** set if a search has found the blocks, or none: the first height that it could see */
+  readonly searchedFrom?: Height | undefined
 }
-
-type NodeStatement = ErasureReport['statements'][number]
 
 type ErasureContext = ReaderContext & ClientContext & {
   readonly submit: (
@@ -165,15 +97,14 @@ interface BlocksOfStream {
 }
 
 /** The erasures of one partition. */
-export class PartitionErasures {
+export class PartitionErasures extends ErasureReports {
   readonly #context: ErasureContext
-  readonly #reports: NodeReports
   readonly #blocks: BlocksOfStream
   readonly #prover: Prover
 
   constructor (context: ErasureContext, blocks: BlocksOfStream, prover: Prover) {
+    super(context)
     this.#context = context
-    this.#reports = new NodeReports(context)
     this.#blocks = blocks
     this.#prover = prover
   }
@@ -186,17 +117,15 @@ export class PartitionErasures {
   /**
    * Like `request`, for a caller that has made sure that no earlier value of a key returns: see `uncoveredBy`.
    *
+   * @param searchedFrom - set if a search has found the blocks, or none: the first height that it could see
    * @internal
    */
-  async requestPart (blocks: readonly BlockToErase[], options: EraseOptions): Promise<Erasure> {
-    return await this.#request(blocks, options, { checksKeys: false })
+  async requestPart (blocks: readonly BlockToErase[], options: EraseOptions, searchedFrom?: Height): Promise<Erasure> {
+    return await this.#request(blocks, options, { checksKeys: false, searchedFrom })
   }
 
   async #request (blocks: readonly BlockToErase[], options: EraseOptions, how: Submission): Promise<Erasure> {
-    const height = await this.#submit(blocks, options, how)
-    const [erasure] = await this.#page(height - 1, options.signal)
-
-    return erasure!
+    return await this.requestAt(await this.#submit(blocks, options, how), options.signal)
   }
 
   /** Throws what `request` would throw, and changes nothing. @internal */
@@ -205,8 +134,8 @@ export class PartitionErasures {
   }
 
   /** Throws what `requestPart` would throw, and changes nothing. @internal */
-  async checkPart (blocks: readonly BlockToErase[], options: EraseOptions): Promise<void> {
-    await this.#submit(blocks, options, { checksKeys: false, dryRun: true })
+  async checkPart (blocks: readonly BlockToErase[], options: EraseOptions, searchedFrom?: Height): Promise<void> {
+    await this.#submit(blocks, options, { checksKeys: false, dryRun: true, searchedFrom })
   }
 
   /**
@@ -251,7 +180,7 @@ export class PartitionErasures {
   }
 
   async #submit (blocks: readonly BlockToErase[], options: EraseOptions, how: Submission): Promise<Height> {
-    const { checksKeys, dryRun = false } = how
+    const { checksKeys, dryRun = false, searchedFrom } = how
     const { delayMs, reference, signal } = ERASE_OPTIONS.of(options)
     const found = new Map<Height, string | undefined>()
     for (const block of blocksToErase.needed.check(blocks, 'erase: blocks')) {
@@ -267,16 +196,12 @@ export class PartitionErasures {
     if (checksKeys) {
       await this.checkKeys(named, signal)
     }
-    const heights = [...new Set([...named, ...await this.#earlierRecords(named, signal)])].sort((a, b) => a - b)
+    const heights = await this.withEarlierRecords(named, signal)
     const last = heights.at(-1)
-    if (last == null) {
+    if (last == null && searchedFrom == null) {
       throw new InvalidArgumentError('erase: no blocks given')
     }
-    const token = found.get(last)
-    const lastHash = token == null ? await this.#hashAt(last, signal) : parseToken(token).block
-    if (lastHash == null) {
-      throw new NotErasableError(last, 'there is no such block')
-    }
+    const lastHash = last == null ? new Uint8Array(0) : await this.#hashOf(last, found.get(last), signal)
 
     return await this.#context.submit(
       {
@@ -285,7 +210,8 @@ export class PartitionErasures {
           runs: encodeRuns(runsOf(heights)),
           delayMs,
           reference,
-          lastHash
+          lastHash,
+          searchedFrom
         }
       },
       signal,
@@ -313,15 +239,16 @@ export class PartitionErasures {
   }
 
   /**
-   * In a compacted stream, returns the heights of all earlier records with the keys of these blocks. These must be
-   * erased too: an erased record has no key, so the key's previous record would become its latest record again.
+   * Returns these heights and, in a compacted stream, those of all earlier records with the same keys, ascending. These
+   * must be erased too: an erased record has no key, so the key's previous record would become its latest record again.
    *
-   * @param named - the heights of the blocks that the caller has named, in ascending order
+   * @param named - in ascending order
+   * @internal
    */
-  async #earlierRecords (named: readonly Height[], signal: AbortSignal | undefined): Promise<Height[]> {
+  async withEarlierRecords (named: readonly Height[], signal: AbortSignal | undefined): Promise<readonly Height[]> {
     const descriptor = await this.#descriptorOfRecords(named, signal)
     if (descriptor?.settings.compact == null) {
-      return []
+      return named
     }
     const earlier = new Set<Height>()
     const options = { horizon: ANY_HORIZON, signal }
@@ -342,35 +269,36 @@ export class PartitionErasures {
       }
     }
 
-    return [...earlier]
+    return [...new Set([...named, ...earlier])].sort((a, b) => a - b)
   }
 
   /**
-   * Returns the hash of the block at a height; undefined if there is no such block. A client that may not read gets an
-   * empty hash, so that its request identifies the block by the height alone.
+   * Returns the hash of the block at a height. A client that may not read gets an empty hash, so that its request
+   * identifies the block by the height alone.
+   *
+   * @throws {NotErasableError} if there is no such block
    */
-  async #hashAt (height: Height, signal: AbortSignal | undefined): Promise<Uint8Array | undefined> {
-    return await hashAt(this.#blocks, height, signal).catch((err: unknown) => {
+  async #hashOf (height: Height, token: string | undefined, signal: AbortSignal | undefined): Promise<Uint8Array> {
+    if (token != null) {
+      return parseToken(token).block
+    }
+    const hash = await hashAt(this.#blocks, height, signal).catch((err: unknown) => {
       if (err instanceof NotAllowedError) {
         return new Uint8Array(0)
       }
       throw err
     })
+    if (hash == null) {
+      throw new NotErasableError(height, 'there is no such block')
+    }
+
+    return hash
   }
 
-  /**
-   * Returns the statements of a report together with what a third party needs to verify them: see `encodeErasureFile`.
-   *
-   * @throws {BusyError} if the report has no statement, or another erasure became due while it was made
-   */
-  async evidence ({ statements }: ErasureReport, options: CallOptions = {}): Promise<ErasureEvidence> {
+  /** Adds the chain that ties the signers to the stream's id. */
+  override async evidence (report: ErasureReport, options: CallOptions = {}): Promise<ErasureEvidence> {
     return await this.#context.calls.run(SIGNAL_OPTIONS.evidence.of(options).signal, async signal => {
-      const asOf = Math.min(...statements.map(({ asOf }) => asOf))
-      const erasures = (await this.summary(signal)).filter(({ due }) => due != null && due < asOf)
-      const digest = digestOfErasures(erasures)
-      if (statements.length === 0 || !statements.every(({ erasuresDigest }) => bytesEqual(erasuresDigest, digest))) {
-        throw new BusyError('The nodes have not stated the same erasures yet. Wait until they have destroyed the data')
-      }
+      const { erasures, statements } = await super.evidence(report, { signal })
 
       return { ...await this.#prover.chainToNewest(signal), erasures, statements }
     })
@@ -410,28 +338,6 @@ export class PartitionErasures {
     )
   }
 
-  /** Lists all erasures in the order of their requests, including canceled ones. */
-  async list (options: CallOptions = {}): Promise<Erasure[]> {
-    const { signal } = SIGNAL_OPTIONS.erasures.of(options)
-    const recent = await this.summary(signal)
-    if (!recent.some(isMerged)) {
-      return recent
-    }
-    const older = await allErasures(async after => await this.#page(after, signal, { merged: true }), Infinity)
-    // Requests that were merged between the two lists are in both.
-    const byHeight = new Map([...recent, ...older].map(erasure => [erasure.height, erasure]))
-
-    return [...byHeight.values()].filter(erasure => !isMerged(erasure)).sort((a, b) => a.height - b.height)
-  }
-
-  /**
-   * Like `list`, but the older requests are one entry with all their heights, which comes last. The nodes needn't read
-   * the catalog's blocks for it. @internal
-   */
-  async summary (signal: AbortSignal | undefined): Promise<Erasure[]> {
-    return await allErasures(async after => await this.#page(after, signal))
-  }
-
   /**
    * Returns the erasures that are due, in the order in which they became due. The list ends where a majority of the
    * stream's shards no longer agrees on it, because a single malicious node could invent an erasure.
@@ -450,56 +356,6 @@ export class PartitionErasures {
     return commonStart(lists.map(dueOf), needed)
   }
 
-  /** Asks every node for a signed statement that it has destroyed all data that is due. */
-  async report (options: CallOptions = {}): Promise<ErasureReport> {
-    return (await this.#survey(SIGNAL_OPTIONS.erasureReport.of(options).signal)).report
-  }
-
-  /**
-   * Waits until all requested erasures are due, and every node of the cluster has destroyed the data. It also waits for
-   * nodes that are down. Call `report` to see which nodes these are.
-   *
-   * @throws {InvalidArgumentError} naming the remedy, if data is left that only an operator can remove
-   */
-  async gone (options: GoneOptions = {}): Promise<ErasureReport> {
-    const { calls, options: { clock } } = this.#context
-    const { onProgress, signal } = GONE_OPTIONS.of(options)
-
-    return await calls.run(signal, async signal => {
-      while (true) {
-        try {
-          const listed = (await this.#listedByAny(signal)).filter(({ due, canceled }) =>
-            due == null && canceled == null
-          )
-          const pending = [...new Map(listed.map(erasure => [erasure.height, erasure])).values()]
-          const { report, isWorking } = pending.length > 0 ? {} : await this.#survey(signal)
-          if (report?.missing.length === 0) {
-            return report
-          }
-          const stuck = report?.missing.find(({ reason }) => reason.includes(NEEDS_OPERATOR))
-          if (stuck != null) {
-            throw new InvalidArgumentError(`The erasure can't be completed yet: node ${stuck.peerId} ${stuck.reason}`)
-          }
-          onProgress?.({ pending, missing: report?.missing ?? [] })
-          if (isWorking != null) {
-            // Only one unfinished node is polled, because asking all nodes for statements every second would delay
-            // their writers.
-            let asked = 0
-            do {
-              await pause(clock, ASK_EVERY_MS, signal)
-            } while (++asked < ASKS_PER_REPORT && await isWorking())
-            continue
-          }
-        } catch (err) {
-          if (!(err instanceof CatenaryError && err.retryable)) {
-            throw err
-          }
-        }
-        await pause(clock, ASK_EVERY_MS, signal)
-      }
-    })
-  }
-
   /**
    * Returns the height of the block with this token, even if the block is already erased. It fails for a trimmed block.
    * `Stream.heightOf` can't be used, because for a trimmed block it returns the first height that is kept, and the
@@ -514,96 +370,6 @@ export class PartitionErasures {
       }
       throw err
     })
-  }
-
-  /**
-   * Asks all nodes for their statements, and returns the report. If a node states that it still has erased data,
-   * `isWorking` is a function that asks this node again.
-   */
-  async #survey (
-    signal: AbortSignal | undefined
-  ): Promise<{ readonly report: ErasureReport, readonly isWorking: (() => Promise<boolean>) | undefined }> {
-    const due = (await this.#listedByAny(signal)).reduce((last, erasure) => Math.max(last, erasure.due ?? -1), -1)
-    const known = await this.#reports.once(signal)
-    // The client may also know nodes that have left the cluster. So a node that doesn't answer only counts as missing
-    // if another node lists it as a member.
-    const cells = known.flatMap(({ status }) => status?.nodes ?? [])
-    const members = new Set(cells.map(({ peerId }) => peerId))
-    const reports = known.filter(({ peerId, status }) => status != null || members.has(peerId))
-    const cluster = reports.find(({ status }) => status != null)!.status!.cluster
-    const statements: NodeStatement[] = []
-    const missing: Array<ErasureReport['missing'][number]> = []
-    let isWorking: (() => Promise<boolean>) | undefined
-
-    await Promise.all(reports.map(async ({ peerId, addresses, error }) => {
-      const ask = async (): Promise<NodeStatement> => await this.#statementOf({ peerId, addresses }, cluster, signal)
-      try {
-        if (error != null) {
-          throw error
-        }
-        const statement = await ask()
-        if (statement.left.length > 0) {
-          missing.push({ peerId, reason: `still has data in ${statement.left.join(', ')}` })
-          // An error ends the polling. The next full report then names that error.
-          isWorking = async () =>
-            await ask().then(({ left }) => left.length > 0 && !left.join().includes(NEEDS_OPERATOR), () => false)
-        } else if (statement.asOf > due) {
-          statements.push(statement)
-        } else {
-          missing.push({ peerId, reason: "doesn't know yet" })
-        }
-      } catch (err) {
-        signal?.throwIfAborted()
-        missing.push({ peerId, reason: (err as Error).message })
-      }
-    }))
-    const removed = [...new Set(statements.flatMap(({ removed }) => removed))]
-    const finished = new Set(statements.map(({ peerId }) => hostAmong(cells, peerId)))
-    for (const { peerId } of missing) {
-      finished.delete(hostAmong(cells, peerId))
-    }
-
-    return { report: { statements, nodes: finished.size, finished: [...finished], missing, removed }, isWorking }
-  }
-
-  async #statementOf (peer: PeerAddresses, cluster: StreamId, signal: AbortSignal | undefined): Promise<NodeStatement> {
-    const { connector, metadata, stream, options: { clock, requestTimeoutMs } } = this.#context
-    const nonce = clock.randomHex(NONCE_BYTES)
-    const signed = await metadata.nodeHealth.ask(
-      peer,
-      requestTimeoutMs,
-      signal,
-      async signal => connector.stateErased(peer, { stream, nonce }, signal)
-    )
-    const expected = { cluster, peerId: peer.peerId, stream, nonce }
-
-    return { ...await readErasureStatement(signed, expected, connector.verify), signed }
-  }
-
-  /**
-   * Returns every erasure that any node lists, once for each node that lists it. Asking only one node isn't enough,
-   * because a malicious node could hide an unfinished erasure.
-   */
-  async #listedByAny (signal: AbortSignal | undefined): Promise<Erasure[]> {
-    const lists = await erasuresAt(this.#context, this.#context.metadata.peers.map(({ peerId }) => peerId), signal)
-
-    // If no node has answered, `summary` retries, or throws an error that explains why.
-    return lists.length === 0 ? await this.summary(signal) : lists.flat()
-  }
-
-  async #page (
-    after: Height,
-    signal: AbortSignal | undefined,
-    selection: Pick<ListErasuresRequest, 'merged'> = {}
-  ): Promise<readonly Erasure[]> {
-    const { connector, stream } = this.#context
-
-    return await askAnyNode(
-      this.#context,
-      'list the erasures',
-      signal,
-      async (peer, signal) => await connector.listErasures(peer, { stream, after, ...selection }, signal)
-    )
   }
 }
 

@@ -1,8 +1,9 @@
 /**
  * Erases all records of a key or a selector. The individual steps are exported for the command line. Between the steps,
- * the command line asks for confirmation, and looks for copies of the records in other streams.
+ * the command line asks for confirmation.
  */
 import { InvalidArgumentError, KeyConflictError, StreamLockedError } from '../../base/errors.js'
+import { inParallel } from '../../base/in-parallel.js'
 import { flag, Options } from '../../base/options.js'
 import { hasKey } from '../../chain/index.js'
 import { recordKey } from '../validators.js'
@@ -27,6 +28,7 @@ import type { AppendResult } from '../write/acked-frame.js'
  * consecutive heights
  */
 const BLOCKS_AT_ONCE = 16_384
+const PARTITIONS_AT_ONCE = 8
 
 export interface EraseKeyOptions extends EraseOptions {
   /**
@@ -61,6 +63,16 @@ const ERASE_WHERE_OPTIONS = new Options(
  */
 export type NamedBlocks = ReadonlyArray<{ readonly height: Height, readonly token?: string }>
 
+/** The blocks to erase in one partition. */
+export interface FoundBlocks {
+  readonly partition: Partition
+  readonly blocks: NamedBlocks
+  /** set if a search has found the blocks: the first height that it could see */
+  readonly searchedFrom?: Height | undefined
+  /** true if the partition has lost records, by a trim, a compaction or a recovery */
+  readonly hasUnsearched?: boolean
+}
+
 /** Does the work of `Stream.eraseKey`. */
 export async function eraseKey (
   parts: Partitions,
@@ -75,17 +87,15 @@ export async function eraseKey (
   }
   // All partitions are searched. A key has records in several of them if partitions were added, or if a writer has
   // chosen the partition itself.
-  const found = await parts.eachCurrent(signal, async partition => {
-    const blocks = await blocksOfKey(partition, key, signal)
-    await checkErasure(partition, blocks, erase)
-    return blocks
-  })
-  const erasures = await parts.each(async (partition, index) => {
-    const blocks = found[index] ?? []
-    if (tombstone && blocks.length > 0) {
-      await deleteKey(partition, key, signal)
+  const found = worthRequests(
+    await parts.eachCurrent(signal, async partition => await searchKey(partition, key, signal))
+  )
+  await inParallel(found, PARTITIONS_AT_ONCE, async one => await checkErasure(one, erase))
+  const erasures = await inParallel(found, PARTITIONS_AT_ONCE, async one => {
+    if (tombstone && one.blocks.length > 0) {
+      await deleteKey(one.partition, key, signal)
     }
-    return await requestAll(partition, blocks, erase)
+    return await requestAll(one, erase)
   })
 
   return erasures.flat()
@@ -103,17 +113,27 @@ export async function eraseWhere (
   if (selector.some(clause => clause.length === 0)) {
     throw new InvalidArgumentError('eraseWhere: {} would select all records. Give each clause a key or a header')
   }
-  const found = await parts.eachCurrent(signal, async partition => {
-    const blocks = await blocksOfSelector(partition, selector, signal)
-    await checkErasure(partition, blocks, erase)
+  const found = worthRequests(
+    await parts.eachCurrent(signal, async partition => await searchSelector(partition, selector, signal))
+  )
+  await inParallel(found, PARTITIONS_AT_ONCE, async one => {
+    await checkErasure(one, erase)
     if (!asEvents) {
-      await checkSelectedKeys(partition, blocks, signal)
+      await checkSelectedKeys(one.partition, one.blocks, signal)
     }
-    return blocks
   })
-  const erasures = await parts.each(async (partition, index) => await requestAll(partition, found[index] ?? [], erase))
 
-  return erasures.flat()
+  return (await inParallel(found, PARTITIONS_AT_ONCE, async one => await requestAll(one, erase))).flat()
+}
+
+/**
+ * Returns the partitions that get a request after a search. A partition without such records needs one if it has lost
+ * records, which may have been the person's. If no partition needs one, the first records that nothing was found.
+ */
+export function worthRequests (found: readonly FoundBlocks[]): FoundBlocks[] {
+  const worth = found.filter(({ blocks, hasUnsearched }) => blocks.length > 0 || hasUnsearched === true)
+
+  return worth.length > 0 ? worth : found.slice(0, 1)
 }
 
 /** @throws {InvalidArgumentError} if the erasure of a selector's records would bring a table's earlier value back */
@@ -132,34 +152,38 @@ export async function checkSelectedKeys (
   }
 }
 
-async function requestAll (partition: Partition, blocks: NamedBlocks, options: EraseOptions): Promise<StreamErasure[]> {
+/** Requests the erasure of these blocks, in as many requests as they need. */
+export async function requestAll (
+  { partition, blocks, searchedFrom }: FoundBlocks,
+  options: EraseOptions
+): Promise<StreamErasure[]> {
   const requested: StreamErasure[] = []
   for (const request of requestsFor(blocks)) {
-    const erasure = await partition.erasures.requestPart(request, options)
+    const erasure = await partition.erasures.requestPart(request, options, searchedFrom)
     requested.push({ ...erasure, partition: partition.settings.partition ?? 0 })
   }
 
   return requested
 }
 
-/** Returns the records that match a selector, including all that were acknowledged before the call. */
-export async function blocksOfSelector (
+/** Finds the records that match a selector, including all that were acknowledged before the call. */
+export async function searchSelector (
   partition: Partition,
   selector: Selector,
   signal: AbortSignal | undefined
-): Promise<NamedBlocks> {
+): Promise<FoundBlocks> {
   return await partition.context.calls.run(signal, async signal => {
     const named = []
     for await (const { blocks } of partition.select(selector, { fresh: true }, signal)) {
       named.push(...blocks.map(({ height, token }) => ({ height, token })))
     }
-    return named
+    return await withCoverage(partition, named, signal)
   })
 }
 
-/** Returns the records of a key. Without a key index, it reads the whole partition. */
-export async function blocksOfKey (partition: Partition, key: Uint8Array, signal?: AbortSignal): Promise<NamedBlocks> {
-  const blocks = []
+/** Finds the records of a key. Without a key index, it reads the whole partition. */
+export async function searchKey (partition: Partition, key: Uint8Array, signal?: AbortSignal): Promise<FoundBlocks> {
+  const blocks: Array<NamedBlocks[number]> = []
   const indexed = partition.settings.keyIndex === true ? key : undefined
   for await (const block of partition.stream(onlyGiven({ key: indexed, signal }))) {
     if (hasKey(block.data, key)) {
@@ -167,13 +191,24 @@ export async function blocksOfKey (partition: Partition, key: Uint8Array, signal
     }
   }
 
-  return blocks
+  return await partition.context.calls.run(signal, async signal => await withCoverage(partition, blocks, signal))
+}
+
+/** Adds what a search has covered. It is asked afterwards, so that records which were trimmed meanwhile count too. */
+async function withCoverage (partition: Partition, blocks: NamedBlocks, signal: AbortSignal): Promise<FoundBlocks> {
+  const { firstKept, lastRecovery } = await partition.provenDescriptor(signal)
+  const searchedFrom = firstKept?.height ?? 0
+
+  return { partition, blocks, searchedFrom, hasUnsearched: searchedFrom > 0 || lastRecovery != null }
 }
 
 /** Throws what the erasure of these blocks would throw, and changes nothing. */
-export async function checkErasure (partition: Partition, blocks: NamedBlocks, options: EraseOptions): Promise<void> {
+export async function checkErasure (
+  { partition, blocks, searchedFrom }: FoundBlocks,
+  options: EraseOptions
+): Promise<void> {
   for (const request of requestsFor(blocks)) {
-    await partition.erasures.checkPart(request, options)
+    await partition.erasures.checkPart(request, options, searchedFrom)
   }
 }
 
@@ -222,7 +257,7 @@ export async function deleteUncoveredKeys (
 }
 
 /** Writes the tombstone of an erasure. It is signed, so that readers with the option `authors` accept it. */
-export async function writeTombstone (
+async function writeTombstone (
   partition: Partition,
   key: Uint8Array,
   options: Pick<AppendOptions, 'ifHeight' | 'signal'>
@@ -232,9 +267,9 @@ export async function writeTombstone (
   return await partition.append({ key, headers: { [ERASURE_HEADER]: '' } }, { ...options, sign })
 }
 
-/** Splits blocks into lists that each fit into one request. */
-export function* requestsFor (blocks: NamedBlocks): Generator<BlockToErase[], void, undefined> {
-  for (let at = 0; at < blocks.length; at += BLOCKS_AT_ONCE) {
+/** Splits blocks into lists that each fit into one request. Without blocks, there is one empty list. */
+function* requestsFor (blocks: NamedBlocks): Generator<BlockToErase[], void, undefined> {
+  for (let at = 0; at === 0 || at < blocks.length; at += BLOCKS_AT_ONCE) {
     yield blocks.slice(at, at + BLOCKS_AT_ONCE).map(({ height, token }) => token == null ? height : { height, token })
   }
 }

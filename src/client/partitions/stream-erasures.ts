@@ -1,7 +1,8 @@
+import { checkDone, joinedReport } from '../admin/erasure-reports.js'
 import { signalOf } from '../options.js'
 import type { ErasureEvidence, Height } from '../../chain/index.js'
 import type { Erasure } from '../../protocols/admin/service.js'
-import type { ErasureReport, GoneOptions } from '../admin/erasures.js'
+import type { ErasureReport, GoneOptions, ReportOptions } from '../admin/erasure-reports.js'
 import type { CallOptions } from '../options.js'
 import type { Partitions } from './partitions.js'
 import type { Partition } from '../partition.js'
@@ -41,19 +42,25 @@ export class StreamErasures {
     await this.#partitions.first.erasures.cancel(erasure, options)
   }
 
-  /** Asks every node for a signed statement, for each partition, that it has destroyed all data that is due. */
-  async report (options?: CallOptions): Promise<ErasureReport> {
-    return joined(await this.#each(options, async ({ erasures }) => await erasures.report(options)))
+  /**
+   * Returns how far the erasures are in each place that the cluster knows: the nodes, the archive, the streams with
+   * copies, the backups and former nodes. Every node signs its part. `reportLines` formats the result.
+   */
+  async report (options?: ReportOptions): Promise<ErasureReport> {
+    return joinedReport(await this.#each(options, async ({ erasures }) => await erasures.report(options)))
   }
 
   /**
-   * Waits until all requested erasures are due, and every node of the cluster has destroyed the data. It also waits for
-   * nodes that are down. Call `report` to see which nodes these are.
+   * Waits until the erasures are done, so that no place that the cluster knows has their data. It waits for pending
+   * requests, for nodes that are down, and for the next run of each backup. `onProgress` shows what is left.
    *
-   * @throws {InvalidArgumentError} naming the remedy, if data is left that only an operator can remove
+   * @throws {InvalidArgumentError} naming the places, if only actions of people remain, or data that has to be kept
    */
   async gone (options?: GoneOptions): Promise<ErasureReport> {
-    return joined(await this.#each(options, async ({ erasures }) => await erasures.gone(options)))
+    const report = joinedReport(await this.#each(options, async ({ erasures }) => await erasures.settled(options)))
+    checkDone(report)
+
+    return report
   }
 
   /**
@@ -61,7 +68,7 @@ export class StreamErasures {
    * `encodeErasureFile`. The evidence belongs to one partition, so call this on a stream or handle with a single
    * partition.
    *
-   * @throws {BusyError} if the report has no statement, or another erasure became due while the report was made
+   * @throws {BusyError} if another erasure became due while the report was made
    */
   async evidence (report: ErasureReport, options?: CallOptions): Promise<ErasureEvidence> {
     this.#partitions.single('erasures.evidence: a chain')
@@ -71,18 +78,5 @@ export class StreamErasures {
 
   async #each<T> (options: CallOptions | undefined, work: (partition: Partition) => Promise<T>): Promise<T[]> {
     return await this.#partitions.eachCurrent(signalOf(options), work)
-  }
-}
-
-function joined (reports: readonly ErasureReport[]): ErasureReport {
-  const missing = reports.flatMap(({ missing }) => missing)
-  const finished = reports[0]!.finished.filter(node => reports.every(report => report.finished.includes(node)))
-
-  return {
-    statements: reports.flatMap(({ statements }) => statements),
-    nodes: finished.length,
-    finished,
-    missing: [...new Map(missing.map(node => [node.peerId, node])).values()],
-    removed: [...new Set(reports.flatMap(({ removed }) => removed))]
   }
 }

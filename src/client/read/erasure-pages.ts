@@ -24,6 +24,8 @@ export interface ErasureVotes {
   readonly silent: number
 }
 
+type ListContext = Pick<ReaderContext, 'connector' | 'metadata' | 'options' | 'stream'>
+
 interface ListOptions {
   /**
    * Only asks which heights in this range are erased. Nodes then answer without first catching up with the catalog.
@@ -60,7 +62,7 @@ export async function allErasures (
 
 /** Asks nodes concurrently for their lists of erasures, and returns the unverified list of each node that answers. */
 export async function erasuresAt (
-  { connector, metadata, options: { clock, requestTimeoutMs }, stream }: ReaderContext,
+  { connector, metadata, options: { clock, requestTimeoutMs }, stream }: ListContext,
   nodes: Iterable<string>,
   signal: AbortSignal | undefined,
   { heights, isEnough }: ListOptions = {}

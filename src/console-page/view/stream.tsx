@@ -14,11 +14,12 @@ import { streamStateOf } from './stream-state.js'
 import { Detail } from './block-detail.js'
 import { Blocks } from './block-list.js'
 import { grantRows } from '../../access/grant-rows.js'
+import { reportLines, reportOf } from '../../chain/proofs/erasure-report.js'
 import { erasureStateOf } from '../../client/admin/erasure-state.js'
 import { isMerged } from '../../protocols/admin/merged-erasure.js'
 import type { ComponentChildren, JSX } from 'preact'
 import type { BlockRow, StreamView } from '../messages.js'
-import type { ErasureReport } from '../../client/admin/erasures.js'
+import type { ErasureReport } from '../../client/admin/erasure-reports.js'
 import type { StreamErasure } from '../../client/partitions/stream-erasures.js'
 import type { AccessEntry } from '../../protocols/admin/service.js'
 import type { State } from './state.js'
@@ -200,6 +201,7 @@ function Erasures (
   }
 ): JSX.Element {
   const at = (micros: number): string => `${day(micros, false)} ${time(micros, false).slice(0, 5)}`
+  const statements = [...reports?.values() ?? []].flatMap(report => report.statements)
 
   return (
     <section aria-labelledby='erasures'>
@@ -232,6 +234,7 @@ function Erasures (
           { title: 'Reference', cell: ({ reference }) => reference }
         ]}
       />
+      {statements.length === 0 ? '' : <pre>{reportLines(reportOf(statements)).join('\n')}</pre>}
       <p class='actions'>
         <Command text={`catenary stream erasures ${name} --wait`} />
       </p>

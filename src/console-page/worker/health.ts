@@ -39,7 +39,7 @@ export interface Health {
   readonly compactionSeconds: number
   /** times within the last hour that a group may have missed tombstones */
   readonly missedDeletes: number
-  /** time since the cluster's last complete backup began; 0 if there was none, undefined before the first sample */
+  /** the age of the backup whose last complete run is the oldest; 0 if there is none, undefined before any sample */
   readonly backupAgeMs: number | undefined
   /** for how long the node has been unable to download the keys of the token issuer */
   readonly issuerSeconds: number
@@ -86,6 +86,7 @@ export function healthOf ({ values, everyMs }: Series): Health {
   const used = (room[0] ?? 0) - (room.at(-1) ?? 0)
   const syncs = known('sync_seconds', RECENT_MS).sort()
   const certificates = lastOfEach('kafka_certificate_left_seconds')
+  const backupAges = lastOfEach('backup_age_seconds')
   const copying = progress('copies_pending')
   const copyingMs = run('copies_pending').length * everyMs
   const copies = grown('copies_total', copyingMs)
@@ -108,7 +109,7 @@ export function healthOf ({ values, everyMs }: Series): Health {
     catalogShare: Math.max(0, ...lastOfEach('catalog_usage_ratio')),
     compactionSeconds: last('compaction_overdue_seconds'),
     missedDeletes: Math.round(grown('group_missed_deletes_total', Infinity)),
-    backupAgeMs: known('backup_age_seconds').length === 0 ? undefined : last('backup_age_seconds') * 1000,
+    backupAgeMs: room.length === 0 ? undefined : Math.max(0, ...backupAges) * 1000,
     issuerSeconds: Math.max(0, ...lastOfEach('kafka_issuer_failing_seconds')),
     certificateSeconds: certificates.length === 0 ? undefined : Math.min(...certificates),
     awayMs: run('members:no').length * everyMs,

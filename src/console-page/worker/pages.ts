@@ -14,7 +14,7 @@ import { readPipelines } from './pipelines.js'
 import { merged } from './series.js'
 import { FactReader } from './stream-facts.js'
 import { WriteRates } from './write-rates.js'
-import type { ErasureReport } from '../../client/admin/erasures.js'
+import type { ErasureReport } from '../../client/admin/erasure-reports.js'
 import type { Series } from '../../protocols/observe/service.js'
 import type { FromWorker } from '../messages.js'
 import type { Place } from '../view/address.js'
@@ -212,7 +212,7 @@ export class Pages {
     }]
   }
 
-  /** Asks the nodes for their statements until every erasure that is due is done. */
+  /** Asks the nodes for their statements while an erasure is in progress, and after each change of the catalog. */
   #erasureReportsOf (name: string): Source {
     let doneAsOf = -1
 
@@ -224,11 +224,11 @@ export class Pages {
         const stream = await openWhole(this.#connected.client, name, signal)
         const reports = new Map<number, ErasureReport>()
         await stream.parts.each(async ({ erasures }, index) => {
-          if ((await erasures.summary(signal)).some(({ due }) => due != null)) {
+          if ((await erasures.summary(signal)).some(({ canceled }) => canceled == null)) {
             reports.set(stream.parts.base + index, await erasures.report({ signal }))
           }
         })
-        doneAsOf = [...reports.values()].every(({ missing }) => missing.length === 0) ? catalogEnd : -1
+        doneAsOf = [...reports.values()].every(({ state }) => state !== 'in progress') ? catalogEnd : -1
         return { type: 'erasure-reports', stream: stream.id, reports }
       } catch {
         return undefined // The page then only shows that the erasures are due.

@@ -1,3 +1,4 @@
+import { waitingFor } from '../../actors/maintenance/data-place.js'
 import { CoreClient } from '../../client/core-client.js'
 import { clientOf } from '../../node/local-connector.js'
 import { HttpGateway } from './http-gateway.js'
@@ -19,7 +20,10 @@ export function httpApi (options: HttpOptions, logins: Feature<LoginsFeature>): 
       return {
         services: [gateway],
         protocols: [],
-        copies: { left: async () => [...gateway.withErased].map(stream => `${stream}/a response over HTTP`) },
+        copies: {
+          entries: () =>
+            [...gateway.withErased].map(stream => waitingFor(stream, 'a response over HTTP is being ended'))
+        },
         // The state of producers is in each stream's own table of producers, which outlives its records.
         losses: { records: 'unaffected', durability: 'unaffected', stream: 'unaffected' }
       }

@@ -4,7 +4,6 @@ import { masteredOwner } from '../../node/services/mastered-owner.js'
 import { CompactionVoter } from './node/compaction/compaction-voter.js'
 import { Compactor } from './node/compaction/compactor.js'
 import { companionAllowance, passReplicationOn, tendCompanion } from './node/compaction/companion.js'
-import { MissedCompactions } from './node/compaction/missed-compactions.js'
 import { NodeFindService } from './node/keys/find-service.js'
 import { KeyConditions } from './node/keys/key-conditions.js'
 import { KeyIndexer } from './node/keys/key-indexer.js'
@@ -67,7 +66,8 @@ export const tables: Feature = {
         appendIf: async (owner, request) => await conditions.append(owner, request)
       },
       // The core erases survivors, key indexes and their summaries together with their segments.
-      copies: new MissedCompactions(core),
+      // Survivors are in the segments of a companion, which the core erases like any others.
+      copies: 'none',
       // Key indexes, summaries and survivors have nothing that must outlast their records. The storage removes a
       // summary before any of its segments.
       losses: { records: 'unaffected', durability: 'unaffected', stream: 'unaffected' }

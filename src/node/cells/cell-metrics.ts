@@ -6,6 +6,7 @@ const OF_WHOLE_NODE = new Set([
   'catenary_build_info',
   'catenary_catalog_usage_ratio',
   'catenary_erasures_immediate',
+  'catenary_erasures_unfinished_seconds',
   'catenary_kafka_certificate_left_seconds',
   'catenary_level',
   'catenary_level_max',

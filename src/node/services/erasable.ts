@@ -40,7 +40,7 @@ async function checkInChain (
   const last = ranges.at(-1)!.to - 1
   const lastSegment = await prover.certify(last, signal).catch((err: unknown) => {
     if (err instanceof TrimmedError && lastHash.length > 0) {
-      return undefined // the requester has found it in a backup, and no other block can take its height
+      return undefined // it was trimmed after the requester had found it, and no other block can take its height
     }
     throw err instanceof BlockNotFoundError || err instanceof TrimmedError
       ? new NotErasableError(last, err instanceof TrimmedError ? 'it was trimmed' : 'there is no such block')

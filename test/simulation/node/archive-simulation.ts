@@ -10,6 +10,7 @@ import { ArchivingCluster, SEGMENT_BYTES } from './archiving-cluster.js'
 import { oneOf } from './machine.js'
 import { misarchive } from './misarchive.js'
 import { must, Violation } from './violation.js'
+import { leftInCluster } from '../../cluster/erasure-reports.js'
 import type { StreamId } from '../../../src/chain/index.js'
 import type { Stream } from '../../../src/api/surface.js'
 import type { MemoryStore } from '../../features/archive/memory-store.js'
@@ -293,12 +294,12 @@ export class ArchiveSimulation extends ArchivingCluster {
 
   async #untilErased (orders: Stream): Promise<void> {
     for (const endMs = this.timeline.nowMs + HEAL_MS;; await this.pass(STEP_MS)) {
-      const { missing } = await this.#insist(async () => await orders.erasures.report())
-      if (missing.length === 0) {
+      const report = await this.#insist(async () => await orders.erasures.report())
+      if (leftInCluster(report).length === 0) {
         this.#checkErased()
         return
       }
-      must(this.timeline.nowMs < endMs, () => `an erasure isn't complete: ${missing[0]!.reason}`)
+      must(this.timeline.nowMs < endMs, () => `an erasure isn't complete: ${leftInCluster(report).join()}`)
     }
   }
 

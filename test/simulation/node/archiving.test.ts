@@ -59,7 +59,9 @@ describe('nodes with an archive', () => {
     await cluster.pass(3_000)
   }
   const unstated = async (): Promise<string[]> =>
-    (await cluster.until(orders.erasures.report())).missing.map(({ reason }) => reason)
+    (await cluster.until(orders.erasures.report())).statements
+      .map(({ places }) => places.filter(({ state }) => state !== 'done').map(({ detail }) => detail).join())
+      .filter(left => left !== '')
 
   afterEach(() => {
     cluster.end()
@@ -126,9 +128,7 @@ describe('nodes with an archive', () => {
     put(cutOff)
     await cluster.until(orders.erase([heights[0]!], { delayMs: 0 }))
 
-    expect(await refusal(orders.erasures.gone())).to.contain('catenary archive discard orders').and.contain(
-      cutOff.split('/')[2]
-    )
+    expect(await refusal(orders.erasures.gone())).to.contain('catenary archive discard orders').and.contain('1 object')
     expect(await cluster.until(cluster.archive.discard(orders.id, { dryRun: true }))).to.deep.equal([cutOff])
     expect(await cluster.until(cluster.archive.discard(orders.id))).to.deep.equal([cutOff])
     await cluster.until(orders.erasures.gone())

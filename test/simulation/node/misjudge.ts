@@ -77,11 +77,9 @@ export function misjudge (
       )
     }
   }
-  const { state } = Object.getOwnPropertyDescriptors(Eraser.prototype)
+  const { entries } = Object.getOwnPropertyDescriptors(Eraser.prototype)
   if (broken.has('stated-early')) {
-    Eraser.prototype.state = async function () {
-      return { ...await state.value!.call(this), left: [] }
-    }
+    Eraser.prototype.entries = async () => []
   }
   const { isRead } = Object.getOwnPropertyDescriptors(CatalogStream.prototype)
   if (broken.has('served-after-return')) {
@@ -106,7 +104,7 @@ export function misjudge (
   return () => {
     Object.defineProperties(SealHistory.prototype, { segment, addToList })
     Object.defineProperties(SealedSegments.prototype, { hold })
-    Object.defineProperties(Eraser.prototype, { state })
+    Object.defineProperties(Eraser.prototype, { entries })
     Object.defineProperties(CatalogStream.prototype, { isRead })
     Object.defineProperties(NodeState.prototype, { putShard })
     made.forEach(({ commands, right }) => {

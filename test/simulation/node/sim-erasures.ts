@@ -14,6 +14,7 @@ import { peerIdOf, signerOf, verify } from './keys.js'
 import { SimHost } from './sim-network.js'
 import { SimProcess } from './sim-process.js'
 import { must } from './violation.js'
+import { leftInCluster } from '../../cluster/erasure-reports.js'
 import type { Stream } from '../../../src/api/surface.js'
 import type { ClusterFile } from '../../../src/node/start/cluster-file.js'
 import type { Harm } from './harm.js'
@@ -103,16 +104,17 @@ export class SimErasures {
       const due = listed.filter(erasure => erasure.due != null)
       const lacking = [...this.#erased].find(height => !due.some(({ ranges }) => isIn(ranges, height)))
       must(lacking == null, () => `the erasure of ${this.#secrets.get(lacking!)} was accepted, and isn't due`)
-      for (const { peerId, asOf } of report.statements) {
-        this.#checkDisk(peerId, due.filter(erasure => erasure.due! < asOf).flatMap(({ ranges }) => ranges))
-      }
-      for (const { peerId, reason } of report.missing) {
+      for (const { peerId, asOf, places } of report.statements) {
+        const own = places.filter(({ isOwn }) => isOwn)
+        if (own.length === 0) {
+          this.#checkDisk(peerId, due.filter(erasure => erasure.due! < asOf).flatMap(({ ranges }) => ranges))
+        }
         // as the runbook asks of an operator: a file without a valid header may belong to any stream
-        for (const [, path] of reason.matchAll(/ (quarantined\/[^,]+)/g)) {
+        for (const [, path] of own.map(({ detail }) => detail).join(' ').matchAll(/ (quarantined\/\S+)/g)) {
           this.#world.machines.find(machine => machine.peerId === peerId)!.disk.files.delete(path!)
         }
       }
-      isGone = report.missing.length === 0
+      isGone = leftInCluster(report).length === 0
       await this.#process.delay(PAUSE_MS * 10)
     }
   }

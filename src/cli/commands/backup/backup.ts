@@ -60,6 +60,20 @@ export const command = defineCommand(
           await output.result(runs, runs.length === 0 ? 'no completed runs' : table.toString())
         }
       }),
+      defineCommand('forget <backup>', 'confirm that a backup was deleted, so that erasures no longer wait for it', {
+        example: 's3://bucket/backups',
+        options: cli =>
+          cli.positional('backup', {
+            type: 'string',
+            demandOption: true,
+            describe: 'its directory, URL or id, as the report of an erasure shows it'
+          }),
+        run: ({ backup: given }) => async ({ client, terminal, output }) => {
+          const backup = /^[0-9a-f]{32}$/.test(given) ? given : resolveLocation(terminal.cwd, given)
+          await client.cluster.forgetBackup(backup, { signal: terminal.interrupt })
+          await output.summary({ forgotten: backup }, [`forgot the backup ${backup}`])
+        }
+      }),
       defineCommand(
         'verify <directory>',
         'verify a backup, which needs no cluster; with --key also that this key can restore it',
@@ -175,7 +189,7 @@ export const command = defineCommand(
       ).finally(() => {
         progress.stop()
       })
-      const { run, moment, streams, groups, bytes, removed, retained, trimmed, recoveryKeys, outdated } = report
+      const { run, moment, streams, groups, bytes, removed, retained, recoveryKeys, outdated } = report
       if (run === 1) {
         output.note(
           `A restore needs one of these recovery keys: ${
@@ -188,11 +202,6 @@ export const command = defineCommand(
           `${name} doesn't have the current recovery keys yet, so this run needs one of these for it: ${
             recoveryKeys.join(', ')
           }`
-        ),
-        ...trimmed.map(({ name, runs }) =>
-          `${name} has new erasures, and these runs have blocks that it has trimmed: ${
-            runs.join(', ')
-          }. To erase a key there as well, repeat the erasure with --backup ${directory}`
         ),
         ...removed.map(name => `${name} was removed during the backup, and isn't in it`),
         ...retained === 0 ? [] : [

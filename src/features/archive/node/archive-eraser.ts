@@ -4,13 +4,16 @@
  * data.
  */
 import { listSegment, listStream, sealNameOf } from '../store/layout.js'
+import { THE_STREAM } from '../../../actors/maintenance/data-place.js'
 import { KeyedJob } from '../../../actors/runtime/keyed-job.js'
 import { ArchiveDamagedError } from '../../../base/errors.js'
-import { fromText, kindOf, NEEDS_OPERATOR, toText } from '../../../chain/index.js'
+import { fromText, kindOf, toText } from '../../../chain/index.js'
 import { policyOf, rankOf, sealedBelow, takeoverMsOf } from './archive-runtime.js'
 import { LATE_MS } from './segment-objects.js'
+import { UnsearchedObjects } from './unsearched-objects.js'
 import { forgetPurged } from '../../../actors/runtime/forget-purged.js'
 import { formatCount } from '../../../base/format-count.js'
+import type { PlaceEntry } from '../../../actors/maintenance/data-place.js'
 import type { WorkOutcome } from '../../../actors/runtime/keyed-job.js'
 import type { SegmentObject } from '../store/layout.js'
 import type { ObjectStore } from '../store/object-store.js'
@@ -36,6 +39,8 @@ const RETRY = { firstMs: 500, maxMs: 60 * 60_000 }
 const WAIT_MAX_MS = 15_000
 /** the maximum number of a stream's objects that are reported as still having erased data */
 const NAMED_MAX = 16
+/** what all entries of the archive in the report of an erasure have in common */
+export const ARCHIVE_PLACE = { kind: 'archive', name: 'the archive' } as const
 
 /** An unfinished check that the archived objects of a stream no longer have erased data. */
 interface Check {
@@ -63,6 +68,7 @@ export class ArchiveEraser extends KeyedJob<StreamId> {
   readonly #objects: SegmentObjects
   readonly #sweeper: Pick<ArchiveSweeper, 'removeAbandoned'>
   readonly #cutOff: CutOffObjects
+  readonly #unsearched: UnsearchedObjects
   /**
    * for each stream: the value of `#stateOf` when this node last made sure that the archive has this node's signed
    * statement of the stream's erasures
@@ -92,6 +98,7 @@ export class ArchiveEraser extends KeyedJob<StreamId> {
     this.#objects = objects
     this.#sweeper = sweeper
     this.#cutOff = cutOff
+    this.#unsearched = new UnsearchedObjects(runtime, store, objects)
     this.#quietUntilMs = runtime.clock.nowMs() + LATE_MS
     runtime.events.on('catalog:read', () => {
       if (runtime.catalog.archive.claims.length === 0) {
@@ -104,23 +111,21 @@ export class ArchiveEraser extends KeyedJob<StreamId> {
     })
   }
 
-  /**
-   * Returns the names of the objects that may still have data whose erasure is due. Each name begins with
-   * `<stream id>/`.
-   */
-  async left (): Promise<string[]> {
-    return (await this.#unchecked()).flatMap(([stream]) => {
+  /** Returns an entry for each stream whose objects may still have data whose erasure is due. */
+  async entries (): Promise<PlaceEntry[]> {
+    return (await this.#unchecked()).map(([stream]): PlaceEntry => {
       const { left = [], cutOff = [] } = this.#checks.get(stream) ?? {}
-      const names = [...new Set([...cutOff, ...left])].map(key => `archive/${key.split('/').at(-1)}`)
-      const { catalog } = this.#runtime
-      const remedy = `archive (${NEEDS_OPERATOR} no erasure reaches the ${
-        formatCount(cutOff.length, 'object')
-      } that a recovery has cut off. To delete them, run: catenary archive discard ${
-        catalog.partitionsOf(stream)[0]?.name
-      })`
-      return [...cutOff.length > 0 ? [remedy] : [], ...names.length === 0 ? ['archive'] : names].map(name =>
-        `${stream}/${name}`
-      )
+      const place = { ...ARCHIVE_PLACE, stream, since: this.#checkedTo.get(stream) ?? 0 }
+      const isOnlyCutOff = cutOff.length > 0 && left.every(key => cutOff.includes(key))
+      if (isOnlyCutOff) {
+        const detail = `no erasure reaches the ${formatCount(cutOff.length, 'object')} that a recovery has cut off. ` +
+          `An operator has to run catenary archive discard ${THE_STREAM}`
+        return { ...place, state: 'action', detail }
+      }
+      const names = left.map(key => key.split('/').at(-1)).join(', ')
+      const detail = left.length === 0 ? 'its objects are being checked' : `these objects still have the data: ${names}`
+
+      return { ...place, state: 'waiting', detail }
     })
   }
 
@@ -222,7 +227,7 @@ export class ArchiveEraser extends KeyedJob<StreamId> {
     check.cutOff = await this.#cutOffKeys(stream, wasStuck, signal)
     const left = catalog.isPurged(stream)
       ? (await listStream(this.#store, stream, { versions: true, signal })).objects.map(({ key }) => key)
-      : await this.#checkSegments(stream, check)
+      : [...await this.#unsearched.remove(stream, signal), ...await this.#checkSegments(stream, check)]
     check.left = left.slice(0, NAMED_MAX)
     check.isStuck ||= check.cutOff.length > 0 && left.length === 0
     // The node's journal is wiped too, because it may still have erased data of archived segments whose files this node

@@ -4,7 +4,7 @@ import { ArchiveUnavailableError, CatenaryError, InvalidArgumentError } from '..
 import { ARCHIVE_DAMAGED_MAX, ARCHIVE_PAGE, LEFT_MAX } from '../../../chain/pb/options.pb.js'
 import { withDeadline } from '../../../base/deadline.js'
 import { ArchiveClaim } from './archive-claim.js'
-import { ArchiveEraser } from './archive-eraser.js'
+import { ARCHIVE_PLACE, ArchiveEraser } from './archive-eraser.js'
 import { ArchiveRoller } from './archive-roller.js'
 import { policyOf, sealedBelow } from './archive-runtime.js'
 import { ArchiveSweeper } from './archive-sweeper.js'
@@ -14,6 +14,7 @@ import { CutOffObjects } from './cut-off-objects.js'
 import { LocalCopyRemover } from './local-copy-remover.js'
 import { SegmentObjects } from './segment-objects.js'
 import { kindOf } from '../../../chain/index.js'
+import type { DataPlace, PlaceEntry } from '../../../actors/maintenance/data-place.js'
 import type { Job } from '../../../actors/runtime/job.js'
 import type { StreamId } from '../../../chain/index.js'
 import type { ArchiveRuntime } from './archive-runtime.js'
@@ -54,7 +55,7 @@ interface Parts {
   readonly cutOff: CutOffObjects
 }
 
-export class NodeArchive {
+export class NodeArchive implements DataPlace {
   readonly name = 'archive'
   readonly #runtime: ArchiveRuntime
   readonly #stop = new AbortController()
@@ -103,12 +104,12 @@ export class NodeArchive {
     }))
   }
 
-  /**
-   * Returns the names of the objects that may still have data whose erasure is due. Each name begins with
-   * `<stream id>/`.
-   */
-  async left (): Promise<readonly string[]> {
-    return await this.#parts?.eraser.left() ?? this.#unreachable()
+  /** Returns the archive's entries in the reports of erasures; none if the cluster has never had an archive. */
+  async entries (): Promise<PlaceEntry[]> {
+    const left = await this.#parts?.eraser.entries() ?? this.#unreachable()
+    const done = { ...ARCHIVE_PLACE, state: 'done', detail: 'no object has the data' } as const
+
+    return this.#runtime.catalog.archive.claims.length === 0 ? left : [...left, done]
   }
 
   /** Returns a warning if any single node could destroy the archive's objects. */
@@ -286,11 +287,12 @@ export class NodeArchive {
   }
 
   /** Names the streams whose erased data may be in an archive that this node can't check. */
-  #unreachable (): string[] {
+  #unreachable (): PlaceEntry[] {
     const { catalog } = this.#runtime
+    const detail = "it can't be checked. An operator has to start the node with --archive"
 
     return [...catalog.lastDue.keys()].filter(stream => catalog.archive.enabled || catalog.archivedBelow(stream) > 0)
-      .map(stream => `${stream}/archive, for which this node needs --archive`)
+      .map(stream => ({ ...ARCHIVE_PLACE, state: 'action', stream, detail }))
   }
 
   /**

@@ -18,11 +18,13 @@ import {
   concat,
   firstSegment as firstSegmentOf,
   fromBase64,
+  fromText,
   HASH_BYTES,
   hashToId,
   isHashId,
   namedBySeal,
   sha256,
+  toText,
   trusting
 } from '../../../chain/index.js'
 import { decodeOpenProof, encodeOpenProof } from '../../../protocols/open/codec.js'
@@ -38,6 +40,8 @@ import type { BackedUpStream, Manifest } from './manifest.js'
 import type { SegmentPlace } from './stream-files.js'
 
 const CATALOG_KEY = 'catalog.state'
+const ID_KEY = 'backup.id'
+const ID_BYTES = 16
 const RUN_KEY = /^runs\/(\d{6,})\.json$/
 const WRITE_ATTEMPTS = 3
 const REQUESTS_AT_ONCE = 16
@@ -273,6 +277,18 @@ export class BackupFolder {
 
   async writeCatalog (state: Uint8Array): Promise<void> {
     await this.#put(CATALOG_KEY, state)
+  }
+
+  /** Returns the random id by which the cluster knows this backup, and creates it if necessary. It needs the lock. */
+  async id (): Promise<string> {
+    const stored = toText(await this.store.get(ID_KEY) ?? new Uint8Array(0)).trim()
+    if (/^[0-9a-f]{32}$/.test(stored)) {
+      return stored
+    }
+    const id = systemClock.randomHex(ID_BYTES)
+    await this.#put(ID_KEY, fromText(`${id}\n`))
+
+    return id
   }
 
   /** Repeats a write after the store has failed. The store itself never repeats a write. */

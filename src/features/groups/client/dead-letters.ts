@@ -32,10 +32,9 @@ import {
   SequenceTakenError,
   TrimmedError
 } from '../../../base/errors.js'
-import { runsOf } from '../../../chain/heights.js'
 import { splitAtGaps } from '../rules/nearby.js'
+import { addCopier } from '../../pipelines/client/add-copier.js'
 import { producerNameInSeries } from '../../pipelines/client/derived.js'
-import { ErasureForwarder } from '../../pipelines/client/erasure-forwarder.js'
 import { recordOrigin, openOrCreate, openPipelineStream } from '../../pipelines/client/own-stream.js'
 import { bytesFor } from '../../../client/write/block-data.js'
 import { copiedHeaders } from '../../../client/write/copied-record.js'
@@ -181,23 +180,9 @@ export class DeadLetters {
       options.context.connector.signer,
       signal
     )
+    await addCopier(target, { source: source.id, name, kind: 'deadLetters' }, signal)
 
     return new DeadLetters(options, target, name)
-  }
-
-  /** Copies new dead letters, and forwards the source's erasures to their copies, until the signal aborts. */
-  async run (signal: AbortSignal): Promise<void> {
-    const { source, list, context: { options: { clock } } } = this.#options
-    const erasures = new ErasureForwarder({
-      source,
-      targets: [this.#target],
-      name: this.#name,
-      // The group keeps a dead letter until its copy is written, so the blocks whose copies may still be unwritten are
-      // all among the group's dead letters.
-      unwritten: async signal => runsOf((await list(signal)).map(({ height }) => height).sort((a, b) => a - b)),
-      clock
-    })
-    await Promise.all([this.keepCopying(signal), erasures.run(signal)])
   }
 
   /** Starts the next round of copying immediately. */

@@ -351,7 +351,6 @@ export function sumOfReports (
     return partitions.every(report => (report[field] ?? '') === text) ? text : `partition ${partition}: ${text}`
   }
   const ages = partitions.flatMap(({ oldestMs }) => oldestMs ?? [])
-  const targets = [...new Set(partitions.flatMap(({ targets }) => targets ?? []))]
 
   return {
     ...partitions[0]!,
@@ -369,7 +368,6 @@ export function sumOfReports (
     lagBlocks: sum('lagBlocks'),
     lagBytes: sum('lagBytes'),
     ...ages.length === 0 ? {} : { oldestMs: Math.max(...ages) },
-    ...targets.length === 0 ? {} : { targets },
     isEstimate: partitions.some(({ isEstimate }) => isEstimate),
     partitions
   }

@@ -231,23 +231,14 @@ export class GroupCoordinator {
   }
 
   /**
-   * Checks that a transaction may acknowledge these deliveries, before the transaction is decided. It also records the
-   * streams that the transaction writes to.
+   * Checks that a transaction may acknowledge these deliveries, before the transaction is decided.
    *
-   * @param purged - the earlier targets that may make room for these
    * @throws {LeaseLostError} if the transaction must not commit for one of the deliveries
    */
-  async checkUnhandled (
-    blocks: readonly HandledBlock[],
-    targets: readonly StreamId[] = [],
-    purged: readonly StreamId[] = []
-  ): Promise<void> {
+  async checkUnhandled (blocks: readonly HandledBlock[]): Promise<void> {
     this.#checkOpen()
     const lost = blocks.find(block => whyNotUnhandled(this.state, block) != null)
     const refusal = lost == null ? undefined : new LeaseLostError(lost.height, whyNotUnhandled(this.state, lost)!)
-    if (refusal == null && targets.some(target => !this.state.targets.has(target))) {
-      this.happen({ type: 'writing', targets, purged })
-    }
     await this.log.committed(true)
     if (refusal != null) {
       throw refusal

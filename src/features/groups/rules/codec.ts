@@ -123,8 +123,6 @@ function commandToPb (command: GroupCommand): PbCommand {
           to: command.to
         }
       }
-    case 'targets':
-      return { ...none, targets: command.targets, purgedTargets: command.purged }
     case 'paused':
       return { ...none, paused: command.reason }
     case 'resumed':
@@ -157,8 +155,6 @@ function commandFromPb (
     resumed,
     suspended,
     restored,
-    targets,
-    purgedTargets,
     snapshot
   }: PbCommand
 ): GroupCommand {
@@ -227,9 +223,6 @@ function commandFromPb (
       keys: keysFromPb(recalled.keys),
       to: recalled.to
     }
-  }
-  if (targets != null) {
-    return { type: 'targets', targets, ...purgedTargets == null ? {} : { purged: purgedTargets } }
   }
   if (snapshot != null) {
     return { type: 'snapshot', snapshot: snapshotFromPb(snapshot) }
@@ -311,7 +304,6 @@ function snapshotFromPb (
     lost,
     deadLetters,
     deferred,
-    targets,
     sessions: pbSessions
   }: PbSnapshot
 ): GroupSnapshot {
@@ -323,7 +315,6 @@ function snapshotFromPb (
     next: placeFromPb(next),
     leases,
     ...leasesAtMove == null ? {} : { leasesAtMove },
-    ...targets == null ? {} : { targets },
     failedInRow,
     suspension,
     paused,

@@ -86,12 +86,6 @@ export class GroupState {
    */
   leasesAtMove = 0
   /**
-   * The streams that transactions may have written to while they acknowledged this group's blocks. These streams may
-   * have copies of the source's data. An erasure in the source can't find such copies, so its report only names the
-   * streams.
-   */
-  readonly targets = new Set<StreamId>()
-  /**
    * The blocks that have failed since the last acknowledgement, at most `FAILED_IN_ROW_MAX`. Each height maps to the
    * number of failures that the block had before that acknowledgement.
    */
@@ -164,7 +158,6 @@ export class GroupState {
       this.next = created.snapshot.next
       this.#keys = new KeyIndex(this.settings.order)
       this.leasesAtMove = created.snapshot.leasesAtMove ?? 0
-      this.targets = new Set(created.snapshot.targets)
       this.#restore(created.snapshot)
     }
     this.windowBlocks = this.settings.order === 'any' ? WINDOW_BLOCKS : KEYED_WINDOW_BLOCKS
@@ -284,10 +277,6 @@ export class GroupState {
         break
       case 'changed':
         this.settings = command.settings
-        break
-      case 'targets':
-        command.purged?.forEach(target => this.targets.delete(target))
-        command.targets.forEach(target => this.targets.add(target))
         break
       case 'paused':
         this.paused = command.reason

@@ -42,7 +42,6 @@ export function snapshotOf (state: GroupState): GroupSnapshot {
 
   return {
     ...state.leasesAtMove === 0 ? {} : { leasesAtMove: state.leasesAtMove },
-    ...state.targets.size === 0 ? {} : { targets: [...state.targets] },
     settings,
     next,
     leases,

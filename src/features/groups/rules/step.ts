@@ -11,7 +11,6 @@ import { giveBackAsTheyAre, resumeIfRoom } from './failures.js'
 import { handOut, isFull, leaseOf } from './hand-out.js'
 import { joined, runsOf } from '../../../chain/heights.js'
 import { DEAD_LETTERS_FULL } from './reasons.js'
-import { GROUP_TARGETS_MAX } from '../../../chain/pb/options.pb.js'
 import { blocksWhere, groupedBy, heldBy, put } from './work.js'
 import { acknowledge, settle, suspect } from './settle-leases.js'
 import type { Height } from '../../../chain/index.js'
@@ -82,9 +81,6 @@ export function step (state: GroupState, event: GroupEvent, broken?: GroupRule):
       break
     case 'handled':
       acknowledgeHandled(work, event.blocks)
-      break
-    case 'writing':
-      noteTargets(work, event)
       break
     case 'move':
       move(work, event)
@@ -377,19 +373,5 @@ function notifyPaused ({ state, answers }: Work): void {
       session.toldPause = pause
       answers.push({ type: 'paused', session: id, pause })
     }
-  }
-}
-
-/**
- * Remembers the streams that a transaction writes to. Purged streams only make room when the list is about to become
- * full, because a full list also says that further targets may be missing.
- */
-function noteTargets (work: Work, { targets: all, purged = [] }: Extract<GroupEvent, { type: 'writing' }>): void {
-  const known = work.state.targets
-  const added = all.filter(id => !known.has(id))
-  const dropped = known.size < GROUP_TARGETS_MAX && known.size + added.length >= GROUP_TARGETS_MAX ? purged : []
-  const targets = added.slice(0, GROUP_TARGETS_MAX - known.size + dropped.length)
-  if (targets.length > 0) {
-    put(work, { type: 'targets', targets, ...dropped.length === 0 ? {} : { purged: dropped } })
   }
 }

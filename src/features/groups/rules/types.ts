@@ -116,8 +116,6 @@ export type GroupCommand =
   | { readonly type: 'suspended', readonly reason?: string, readonly delayMs: number }
   /** These dead letters may be victims of an outage, so each is delivered once more. */
   | { readonly type: 'restored', readonly runs: readonly Run[] }
-  /** Transactions that acknowledge the group's blocks may write to these streams, in addition to those known so far. */
-  | { readonly type: 'targets', readonly targets: readonly StreamId[], readonly purged?: readonly StreamId[] }
   | { readonly type: 'snapshot', readonly snapshot: GroupSnapshot }
 
 /** A key, and the height from which its blocks are deferred. */
@@ -203,7 +201,6 @@ export interface GroupSnapshot {
   readonly leases: number
   /** number of the last lease before the group was last moved; undefined if there was none */
   readonly leasesAtMove?: number | undefined
-  readonly targets?: readonly StreamId[] | undefined
   /** the distinct blocks that have failed since the group's last acknowledgement of any block */
   readonly failedInRow: readonly FailedBlock[]
   readonly suspension?: Suspension
@@ -282,8 +279,6 @@ export type GroupEvent =
   | Omit<Extract<GroupCommand, { type: 'recalled' }>, 'type'> & { readonly type: 'recall' }
   /** a transaction that is committed has handled these blocks */
   | { readonly type: 'handled', readonly blocks: readonly HandledBlock[] }
-  /** A transaction that acknowledges blocks of this group, and writes to these streams, is about to be decided. */
-  | { readonly type: 'writing', readonly targets: readonly StreamId[], readonly purged?: readonly StreamId[] }
   | { readonly type: 'move', readonly to: SourcePosition }
   /** `retry` delivers these dead letters again. `skip` skips these blocks, whether or not they are dead letters. */
   | { readonly type: 'retry' | 'skip', readonly heights: readonly Height[] }

@@ -1,7 +1,7 @@
 /**
- * Passes erasures on from a source to its copies. When blocks of the source are erased, it requests the erasure of what
- * a pipeline or a group has made of them in the target. It waits until an erasure is due, so that a canceled erasure
- * never reaches the target.
+ * Passes erasures on from a source to its copies in another cluster, whose nodes don't know the source. When blocks of
+ * the source are erased, it requests the erasure of what a pipeline has made of them in the target. It waits until an
+ * erasure is due, so that a canceled erasure never reaches the target.
  */
 import PQueue from 'p-queue'
 import { pause } from '../../../base/deadline.js'
@@ -22,12 +22,12 @@ import type { DerivedBlock } from './derived.js'
 import type { Partition } from '../../../client/partition.js'
 
 /** the interval at which the source's erasures are listed, in ms */
-export const LOOK_EVERY_MS = 10_000
+const LOOK_EVERY_MS = 10_000
 /**
  * The pause after a failure that an operator has to fix, in ms. It is long, because each attempt reads the whole
  * target.
  */
-export const REFUSED_MS = 10 * 60_000
+const REFUSED_MS = 10 * 60_000
 /**
  * the maximum number of blocks in one erasure request, well below the 10,000 per day that the permission `erase` allows
  */
@@ -49,7 +49,7 @@ export interface ErasureForwarderOptions {
   /** name of the pipeline that writes the copies */
   readonly name: string
   /** returns the heights in the source whose copies may still be on their way to the target, ascending */
-  readonly unwritten: (signal: AbortSignal) => Promise<readonly HeightRange[]> | readonly HeightRange[]
+  readonly unwritten: () => readonly HeightRange[]
   readonly clock: Clock
 }
 
@@ -113,7 +113,7 @@ export class ErasureForwarder {
     // An erasure has to wait for copies that are still on their way to the target. Looking these copies up after
     // listing the erasures ensures that no copy of erased data is missed. If the pipeline reads an erased block after
     // this lookup, the block has no data, and so gets no copy.
-    const coming = await unwritten(signal)
+    const coming = unwritten()
     const waiting = open.find(({ ranges, blocks }) => countOf(without(ranges, coming)) < blocks)
     const ready = open.filter(erasure => erasure.due! < (waiting?.due ?? Infinity))
     if (ready.length === 0) {
@@ -164,7 +164,7 @@ export class ErasureForwarder {
   ): Promise<{ readonly target: Partition, readonly left: DerivedBlock[], readonly canceled: ReadonlySet<string> }> {
     const { source, name } = this.#options
     const copies = await derivedFrom(
-      { source: source.id, ranges: rangesOfErasures(erasures), pipelines: [name] },
+      { source: source.id, ranges: rangesOfErasures(erasures), pipeline: name },
       target,
       signal
     )
@@ -217,9 +217,9 @@ export class ErasureForwarder {
   ): Promise<void> {
     const reference = this.#referenceOf(erasure)
     let delayMs = Math.min(DELAY_MS, Math.floor((erasure.dueAt - erasure.requestedAt) / 1000))
-    if (target.settings.keyIndex === true) {
+    if (target.settings.keyIndex === true && copies.length > 0) {
       // A refused erasure must not delete a key.
-      await checkErasure(target, copies, { signal })
+      await checkErasure({ partition: target, blocks: copies }, { signal })
       await deleteUncoveredKeys(target, copies, signal)
     }
     for (let at = 0; at < copies.length;) {

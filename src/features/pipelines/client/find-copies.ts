@@ -19,7 +19,6 @@ export async function findCopies (partitions: Partitions, signal: AbortSignal | 
   const pipelines = found.flatMap(({ pipelines }) => pipelines)
 
   return {
-    pipelines: [...new Map(pipelines.map(each => [`${each.name} ${each.source} ${each.target}`, each])).values()],
-    unread: Math.max(...found.map(({ unread }) => unread))
+    pipelines: [...new Map(pipelines.map(each => [`${each.name} ${each.source} ${each.target}`, each])).values()]
   }
 }

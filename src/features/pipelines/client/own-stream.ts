@@ -59,7 +59,7 @@ export async function openOrCreate (
 
 /**
  * Records in the stream `own` that `target` has copies of the blocks of `source`, unless that is recorded already. This
- * is written in the form of a pipeline's checkpoint, so that `pipeline verify` and erasures find the copies.
+ * is written in the form of a pipeline's checkpoint, so that `pipeline list` and `pipeline verify` find the copies.
  */
 export async function recordOrigin (
   own: Partition,

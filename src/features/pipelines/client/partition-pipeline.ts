@@ -21,6 +21,7 @@ import { inParallel, throwFirstFailure } from '../../../base/in-parallel.js'
 import { retry } from '../../../base/retry.js'
 import { ownNameOf, wholeNameOf, wholePipelineName } from '../../../chain/index.js'
 import { isRetryable } from '../../../client/routing/attempts.js'
+import { addCopier } from './add-copier.js'
 import { heightBehind } from './checkpoint.js'
 import { ErasureForwarder } from './erasure-forwarder.js'
 import { firstKept, horizonOf } from './lineage.js'
@@ -137,16 +138,14 @@ export class PartitionPipeline {
       start: async () => ({ begun: await begin(), targets: (await targetEnds()).map(end => ({ last: 0, end })) })
     }
     let attempts = 0
+    let isInCluster: boolean | undefined
 
     await retry(async () => {
       const isStart = attempts++ === 0
-      const lock = await PipelineLock.take(
-        await openPipelineStream({ target, name, streams }, signal),
-        instance,
-        isStart,
-        signal
-      )
-      await new Run(this.#options, lock, signal).work(begin, closing)
+      const own = await openPipelineStream({ target, name, streams }, signal)
+      const lock = await PipelineLock.take(own, instance, isStart, signal)
+      isInCluster ??= await addCopier(target, { source: source.id, name, kind: 'pipeline' }, signal)
+      await new Run({ ...this.#options, isInCluster }, lock, signal).work(begin, closing)
     }, { firstMs: 50, maxMs: 2_000, clock: this.#clock, signal, isFinal: err => !isPassing(err) }).catch(
       (err: unknown) => {
         if (!signal.aborted) {
@@ -187,9 +186,14 @@ export class PartitionPipeline {
   }
 }
 
+interface RunOptions extends PartitionPipelineOptions {
+  /** true if the source belongs to the target's cluster, whose nodes then pass its erasures on */
+  readonly isInCluster: boolean
+}
+
 /** The work of an instance while it has the lock. */
 class Run {
-  readonly #options: PartitionPipelineOptions
+  readonly #options: RunOptions
   readonly #clock: Clock
   readonly #lock: PipelineLock
   /** the checkpoint as it was when this instance took the lock */
@@ -206,7 +210,7 @@ class Run {
   #reached = 0
   #failure: Error | undefined
 
-  constructor (options: PartitionPipelineOptions, lock: PipelineLock, signal: AbortSignal) {
+  constructor (options: RunOptions, lock: PipelineLock, signal: AbortSignal) {
     this.#options = options
     this.#clock = options.firstTarget.context.options.clock
     this.#lock = lock
@@ -305,13 +309,15 @@ class Run {
 
   /** Continues until the source has ended or the signal aborts. */
   async #pipe (closing: AbortSignal): Promise<void> {
-    const { source, targets, name, authors, onRejected } = this.#options
+    const { source, targets, name, authors, onRejected, isInCluster } = this.#options
     const clock = this.#clock
     const lock = this.#lock
     const { signal } = this.#ending
     const unwritten = (): HeightRange[] => [{ from: this.#place.upTo, to: Infinity }]
-    const erasures = new ErasureForwarder({ source, targets, name, unwritten, clock }, lock.checkpoint)
-    const forwarding = erasures.run(signal)
+    const erasures = isInCluster
+      ? undefined
+      : new ErasureForwarder({ source, targets, name, unwritten, clock }, lock.checkpoint)
+    const forwarding = erasures?.run(signal)
     const checkpointing = this.#keepCheckpointing(erasures).catch((err: unknown) => {
       this.#fail(err)
     })
@@ -332,7 +338,7 @@ class Run {
         this.#flush()
       }
       await this.#drained(signal)
-      await erasures.forwardOrWarn(signal) // The source has ended, so this is the last chance to forward its erasures.
+      await erasures?.forwardOrWarn(signal) // The source has ended, so this is the last chance to forward erasures.
     } catch (err) {
       ended = this.#stopping.aborted ? undefined : { by: this.#failure ?? err }
       this.#ending.abort(err as Error)
@@ -350,7 +356,7 @@ class Run {
       await Promise.all([checkpointing, forwarding])
     }
     const limit = new AnySignal(clock.timeout(DRAIN_MS), closing)
-    const last = { ...this.#place, ...erasures.state }
+    const last = { ...this.#place, ...erasures?.state }
     await unlessAborted(lock.write(last, { released: true, signal: limit.signal }), limit.signal).catch(
       () => {/* other instances take over when the checkpoints stop */}
     )
@@ -431,7 +437,7 @@ class Run {
   }
 
   /** Writes a checkpoint when the position has changed, and regularly as a heartbeat. @throws {HeldElsewhere} */
-  async #keepCheckpointing (erasures: ErasureForwarder): Promise<void> {
+  async #keepCheckpointing (erasures: ErasureForwarder | undefined): Promise<void> {
     const clock = this.#clock
     const lock = this.#lock
     const { signal } = this.#ending
@@ -456,7 +462,7 @@ class Run {
       }
       const place = this.#place
       if (place.upTo !== lock.checkpoint.upTo || clock.nowMs() - checkpointedMs >= CHECKPOINT_EVERY_MS) {
-        await lock.write({ ...place, ...erasures.state }, { signal })
+        await lock.write({ ...place, ...erasures?.state }, { signal })
         checkpointedMs = clock.nowMs()
         this.#options.onProgress(place.upTo)
       }

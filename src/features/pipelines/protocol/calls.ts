@@ -10,5 +10,12 @@ export const COPIES = defineCalls('/catenary/copies/1', {
   request: CopiesCall,
   answer: CopiesReply
 }, {
-  findCopies: { right: 'erase', does: 'report', charge: 'budget', need: ({ stream }) => ({ right: 'erase', stream }) }
+  findCopies: { right: 'erase', does: 'report', charge: 'budget', need: ({ stream }) => ({ right: 'erase', stream }) },
+  // The service also checks the permission `read` on the source, if that is a stream of this cluster.
+  addCopier: {
+    right: 'append',
+    does: 'store',
+    charge: 'changes',
+    need: ({ target }) => ({ right: 'append', stream: target })
+  }
 })

@@ -16,10 +16,13 @@ import {
   FRAME_HEADER_BYTES,
   FrameBuilder,
   governingName,
+  groupOfStream,
   kindOf,
-  NO_IDS_IN_TRANSACTIONS
+  NO_IDS_IN_TRANSACTIONS,
+  sourceOfGroupStream
 } from '../../../chain/index.js'
-import { GROUP_TARGETS_MAX, TRANSACTION_RECORDS_MAX } from '../../../chain/pb/options.pb.js'
+import { TRANSACTION_RECORDS_MAX } from '../../../chain/pb/options.pb.js'
+import { ensureCopier } from '../../../cluster/add-copier.js'
 import { coordinatorOf, TRANSACTION_STREAMS } from '../rules/coordinator-streams.js'
 import { COMMIT_BYTES_MAX, commitBytesOf, stagedFrameBytesMax } from '../rules/limits.js'
 import { Refusal } from '../rules/refusal.js'
@@ -50,8 +53,8 @@ const LARGE_BLOCK_EXTRA_BYTES = 20
 
 export interface NativeCommitOptions {
   readonly access: Access
-  readonly catalog: Pick<CatalogActor, 'byName' | 'byStream' | 'nameOf' | 'partitionCount'>
-  readonly catalogStream: Pick<CatalogStream, 'recheck'>
+  readonly catalog: Pick<CatalogActor, 'byName' | 'byStream' | 'nameOf' | 'partitionCount' | 'partitionsOf' | 'state'>
+  readonly catalogStream: Pick<CatalogStream, 'catchUp' | 'recheck' | 'submit'>
   /** id of the catalog */
   readonly cluster: StreamId
   readonly client: CoreClient
@@ -133,6 +136,26 @@ async function decide (call: Call, options: NativeCommitOptions): Promise<void> 
   await coordinator.targets.charging(frames, async () => await commit(frames, call, options))
 }
 
+/**
+ * Records in the catalog that a group's transactions write to these streams. An erasure in the group's source can't find
+ * such results, because a transaction may mix the records of many people. So its report names the streams.
+ */
+async function recordTargets (
+  group: StreamId,
+  targets: readonly TargetRecords[],
+  options: NativeCommitOptions
+): Promise<void> {
+  const { catalog } = options
+  const groupName = catalog.nameOf(group) ?? ''
+  const source = catalog.byName(sourceOfGroupStream(groupName))?.stream
+  if (source == null) {
+    throw new StreamNotFoundError(group)
+  }
+  for (const target of new Set(targets.map(({ stream }) => catalog.byStream(stream)?.genesis.partitionOf ?? stream))) {
+    await ensureCopier(options, { source, target, name: groupOfStream(groupName), kind: 'transactions' })
+  }
+}
+
 async function commit (frames: readonly FrameToStage[], call: Call, options: NativeCommitOptions): Promise<void> {
   const { request: { targets, acks, call: number }, peer, key, coordinator, isRepeat } = call
   const { access, catalog, clock } = options
@@ -147,8 +170,8 @@ async function commit (frames: readonly FrameToStage[], call: Call, options: Nat
         })
       }
       release = reserved.reserve(acks)
-      const wholes = new Set(targets.map(({ stream }) => catalog.byStream(stream)?.genesis.partitionOf ?? stream))
-      await coordinator.checkUnhandled({ ...acks, targets: [...wholes].slice(0, GROUP_TARGETS_MAX) })
+      await coordinator.checkUnhandled(acks)
+      await recordTargets(acks.group, targets, options)
     }
     if (coordinator.pause.isOn) {
       await coordinator.pause.over()

@@ -3,10 +3,12 @@
  * When an erasure is due, this job asks each coordinator to trim its stream. It reports the data as not yet erased
  * until the coordinator's older segments are gone from this node.
  */
+import { waitingFor } from '../../../actors/maintenance/data-place.js'
 import { KeyedJob } from '../../../actors/runtime/keyed-job.js'
 import { kindOf } from '../../../chain/index.js'
 import { TRANSACTION_STREAMS } from '../rules/coordinator-streams.js'
 import { callMaster } from '../client/transactions.js'
+import type { DataPlace, PlaceEntry } from '../../../actors/maintenance/data-place.js'
 import type { WorkOutcome } from '../../../actors/runtime/keyed-job.js'
 import type { SealedSegments } from '../../../actors/sealed/sealed-segments.js'
 import type { SegmentList } from '../../../actors/sealed/segment-list.js'
@@ -15,7 +17,7 @@ import type { Trimmer } from '../../../actors/maintenance/trimmer.js'
 import type { Clock } from '../../../base/clock.js'
 import type { Events } from '../../../base/events.js'
 import type { Logger } from '../../../base/log.js'
-import type { SegmentId, StreamId } from '../../../chain/index.js'
+import type { Height, SegmentId, StreamId } from '../../../chain/index.js'
 import type { CoreClient } from '../../../client/core-client.js'
 import type { CatalogActor, NamedStream } from '../../../cluster/catalog.js'
 import type { CleanPart } from '../protocol/transaction.pb.js'
@@ -38,7 +40,16 @@ export interface ResidueEraserOptions {
   readonly log: Logger
 }
 
-export class ResidueEraser extends KeyedJob<StreamId> {
+/** A coordinator's stream that may have erased data on this node. */
+interface Residue {
+  readonly named: NamedStream
+  /** the streams for which the data was staged */
+  readonly targets: readonly StreamId[]
+  /** the height in the catalog from which the erasures aren't applied to it yet */
+  readonly asOf: Height
+}
+
+export class ResidueEraser extends KeyedJob<StreamId> implements DataPlace {
   readonly #options: ResidueEraserOptions
   /** for each coordinator's stream, the point before which this node has destroyed all segments */
   readonly #erased = new Map<StreamId, CleanPart>()
@@ -59,14 +70,15 @@ export class ResidueEraser extends KeyedJob<StreamId> {
     })
   }
 
-  /**
-   * Lists the coordinators' streams that may still have data whose erasure is due. Each entry begins with the id of the
-   * target stream for which the data was staged.
-   */
-  async left (): Promise<string[]> {
-    return (await this.#left()).flatMap(({ named, targets }) =>
-      targets.map(target => `${target}/copies in ${named.name}`)
-    )
+  /** Names the target streams for which the coordinators' streams may still have staged data whose erasure is due. */
+  async entries (): Promise<PlaceEntry[]> {
+    return (await this.#left()).flatMap(({ named, targets, asOf }) => {
+      const { held = [] } = this.#erased.get(named.stream) ?? {}
+      return targets.map(target => {
+        const since = held.includes(target) ? 0 : asOf
+        return waitingFor(target, 'the records that transactions have staged are being deleted', { since })
+      })
+    })
   }
 
   protected async due (): Promise<StreamId[]> {
@@ -112,7 +124,7 @@ export class ResidueEraser extends KeyedJob<StreamId> {
    * Returns the coordinators' streams that may have data on this node whose erasure is due, each with the target
    * streams of that data.
    */
-  async #left (): Promise<Array<{ readonly named: NamedStream, readonly targets: readonly StreamId[] }>> {
+  async #left (): Promise<Residue[]> {
     const { lastDue } = this.#options.catalog
     const streams = lastDue.size === 0 ? [] : this.#streams()
     const oldest = streams.length === 0 ? undefined : await this.#oldestSegments()
@@ -121,7 +133,7 @@ export class ResidueEraser extends KeyedJob<StreamId> {
       const part = this.#erased.get(named.stream)
       const asOf = part == null || (oldest!.get(named.stream) ?? Infinity) < part.from ? named.height : part.asOf
       const targets = [...lastDue].flatMap(([target, due]) => due >= asOf || part?.held.includes(target) ? target : [])
-      return targets.length === 0 ? [] : { named, targets }
+      return targets.length === 0 ? [] : { named, targets, asOf }
     })
   }
 

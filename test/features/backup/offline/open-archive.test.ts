@@ -240,8 +240,9 @@ describe('an archive without a cluster', () => {
         nonce: hex,
         asOf: 9,
         time: 0,
-        left: [],
-        removed: [],
+        name: 'orders',
+        places: [],
+        groups: [],
         members: []
       }
       const bytes = await signErasureStatement(

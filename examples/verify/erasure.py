@@ -1,0 +1,144 @@
+"""Verifies a file of `catenary stream erasures --statement` without a cluster, and prints its report.
+
+    python3 erasure.py STREAM-ID [RECOVERY-ID...] < FILE
+
+It exits with 0 if the erasures are done, with 2 if only kept data is left, and otherwise with 1. It needs verify.py.
+"File of statements" in docs/reference/formats.md has the rules.
+"""
+import json
+import re
+import sys
+from base64 import b64decode
+from datetime import datetime, timedelta, timezone
+
+from verify import PARTITION_OF, InvalidProof, _Chain, _check, _check_majority, _has_majority, _has_signed, _id
+from verify import _Message, _sha, _signatures
+
+EPOCH = datetime(1970, 1, 1, tzinfo=timezone.utc)
+LATEST_SECOND = 253402300799
+STATES = {"done": "done", "kept": "kept", "waiting": "waiting", "action": "your action"}
+MISSING = "its statement is missing. If the node is down, an operator has to start it or remove it"
+NOT_COVERED = "not covered: what consumers, exports, drills and other clusters have stored"
+# the numbers of the fields in catalog.proto
+PEER, PLACES, GROUPS, STREAM, DIGEST, MEMBERS, NAME, REFERENCE = 2, 6, 7, 8, 9, 10, 12, 13
+KIND, PLACE_NAME, STATE, DETAIL, UNTIL, IS_OWN = 1, 2, 3, 4, 5, 6
+
+
+def verify(text, stream_id, recoveries=()):
+    """Returns the state of the erasures and the lines of the report, or raises InvalidProof."""
+    try:
+        file, accepted = json.loads(text), {_id(each) for each in recoveries}
+        _check(file["version"] == 1 and file["streams"], "it has another version, or no streams")
+        partitions = [_statements(each, _id(stream_id), accepted) for each in file["streams"]]
+        state, lines = _report(partitions)
+        _check(lines == file["report"], "its text does not match what the nodes have signed")
+        return state, lines
+    except InvalidProof:
+        raise
+    except (ValueError, LookupError, TypeError, AttributeError, OverflowError, RecursionError) as error:
+        raise InvalidProof(f"it is malformed: {error!r}") from error
+
+
+def _statements(fields, expected, recoveries):
+    """Returns the statements about one partition, once the stream's id vouches for their signers."""
+    _check(fields["genesis"], "its stream is removed, so nothing ties the signers to the stream's id")
+    chain = _Chain(fields, recoveries)
+    if chain.stream != expected:
+        _check(chain.genesis.one(PARTITION_OF) == expected and "link" in fields, "it is of another stream")
+        whole, signatures = _Chain(fields["link"], recoveries), _signatures(fields["link"])
+        _check(whole.stream == expected, "its link is of another stream")
+        if signatures:
+            _check_majority(whole.last, signatures, b"catenary/partition/1" + chain.stream)
+        else:
+            _check(_has_majority(whole.last, chain.signers), "the stream's shards haven't confirmed the partition")
+    digest = _sha(json.dumps([_row(each) for each in fields["erasures"]], separators=(",", ":")).encode())
+    statements = []
+    for entry in fields["statements"]:
+        signed = _Message(b64decode(entry["statement"], validate=True))
+        statement = _Message(signed.one(1))
+        peer = _text(statement, PEER)
+        _check(_has_signed(peer, b"catenary/erased/1" + signed.one(1), signed.one(2)), f"{peer} hasn't signed")
+        is_same = (statement.one(STREAM), statement.one(DIGEST), peer) == (chain.stream, digest, entry["node"])
+        _check(is_same, f"the statement of {peer} is about other erasures than the file lists")
+        statements.append(statement)
+    signers = {_text(each, PEER) for each in statements}
+    _check(len(signers) == len(statements), "it has several statements of one node")
+    _check(_has_majority(chain.last, signers), "its signers don't include a majority of the stream's last shards")
+    return statements
+
+
+def _row(erasure):
+    time = datetime.fromisoformat(erasure["requestedAt"].replace("Z", "+00:00"))
+    spans = [[int(number) for number in span.split("-")] for span in erasure["heights"].split(", ") if span]
+    ms = (time - EPOCH) // timedelta(milliseconds=1)
+    return [erasure["erasure"], erasure["reference"], erasure["requestedBy"], ms, [[s[0], s[-1] + 1] for s in spans]]
+
+
+def _report(partitions):
+    statements = [each for partition in partitions for each in partition]
+    _check(len({each.one(REFERENCE) for each in statements}) == 1, "its statements are about different references")
+    places = _places(statements, _missing(partitions))
+    states = {state for _, state, _, _ in places}
+    worst = next((state for state in ("waiting", "action", "kept") if state in states), "done")
+    state = "in progress" if worst == "waiting" else STATES[worst]
+    name = ", ".join(sorted({_text(each, NAME) for each in statements}))
+    reference = statements[0].one(REFERENCE)
+    title = f"erasures of {name}" if reference is None else f"erasure {reference.decode()} of {name}"
+    groups = sorted({group.decode() for each in statements for group in each.all(GROUPS)})
+    readers = f". These groups read {name}: {', '.join(groups)}" if groups else ""
+    ordered = sorted(places.items(), key=lambda item: list(STATES).index(item[0][1]))
+    lines = [f"{title}: {state}", *(_line(*place, nodes) for place, nodes in ordered), NOT_COVERED + readers]
+    return state, [re.sub(r"[\x00-\x1f\x7f-\x9f]", "?", line) for line in lines]
+
+
+def _missing(partitions):
+    """Returns the names of the members that lack a statement about some partition."""
+    names = set()
+    for statements in partitions:
+        signers = {_text(each, PEER) for each in statements}
+        names |= {name for each in statements for peer, name in _members(each) if peer not in signers}
+    return sorted(names)
+
+
+def _places(statements, missing):
+    """Returns the names of the nodes for each distinct place: its name, state, detail and time."""
+    stated = [(each, _Message(place)) for each in statements for place in each.all(PLACES)]
+    unfinished = {_text(place, PLACE_NAME) for _, place in stated if _text(place, STATE) != "done"}
+    places = {}
+    for statement, place in stated:
+        name, state, peer = _text(place, PLACE_NAME), _text(place, STATE), _text(statement, PEER)
+        if state == "done" and (name in unfinished or (missing and _text(place, KIND) != "backup")):
+            continue
+        nodes = places.setdefault((name, state, _text(place, DETAIL), place.one(UNTIL)), set())
+        if place.one(IS_OWN):
+            nodes.add(next((node for member, node in _members(statement) if member == peer), peer))
+    for name in missing:
+        places.setdefault((name, "waiting", MISSING, None), set())
+    return places
+
+
+def _line(name, state, detail, until, nodes):
+    where = f"{name} on {', '.join(sorted(nodes))}" if nodes else name
+    if until is not None:
+        time = EPOCH + timedelta(seconds=min(until // 10**6, LATEST_SECOND))
+        detail += f", until {time:%Y-%m-%dT%H:%M:%SZ}"
+    return f"  {STATES[state]:11}  {where}: {detail}"
+
+
+def _members(statement):
+    return [(_text(member, 1), _text(member, 2)) for member in map(_Message, statement.all(MEMBERS))]
+
+
+def _text(message, number):
+    return message.one(number, b"").decode()
+
+
+if __name__ == "__main__":
+    if len(sys.argv) < 2:
+        sys.exit(__doc__)
+    try:
+        result, report = verify(sys.stdin.read(), sys.argv[1], sys.argv[2:])
+    except InvalidProof as error:
+        sys.exit(f"The file is invalid: {error}")
+    print(*report, "not checked: whether the nodes' statements are true", sep="\n")
+    sys.exit({"done": 0, "kept": 2}.get(result, 1))

@@ -1,0 +1,47 @@
+/** Finds the partitions whose erasures a command is about. The stream may be removed. */
+import { StreamNotFoundError, StreamRemovedError } from '../../base/errors.js'
+import { isHashId } from '../../chain/index.js'
+import { ErasureReports } from '../../client/admin/erasure-reports.js'
+import type { Client, Stream } from '../../api/surface.js'
+import type { StreamId } from '../../chain/index.js'
+
+export interface ErasedPartition {
+  readonly id: StreamId
+  readonly name: string
+  readonly erasures: ErasureReports
+}
+
+export interface ErasedStream {
+  /** undefined if the stream is removed */
+  readonly stream: Stream | undefined
+  readonly partitions: readonly ErasedPartition[]
+}
+
+/** Opens a stream by its name or id. If there is none, it returns the partitions of all removed ones that match. */
+export async function openErased (client: Client, nameOrId: string, signal: AbortSignal): Promise<ErasedStream> {
+  try {
+    const stream = await client.openStream(nameOrId, { signal })
+    return { stream, partitions: stream.parts.all }
+  } catch (err) {
+    if (!(err instanceof StreamNotFoundError || err instanceof StreamRemovedError)) {
+      throw err
+    }
+    const ids = (await client.listRemoved({ signal }))
+      .filter(({ name, stream }) => name === nameOrId || stream === nameOrId)
+      .flatMap(({ stream, laterPartitions = [] }) => [stream, ...laterPartitions])
+    // A purged stream has no name, but backups may still have it.
+    if (ids.length === 0 && err instanceof StreamRemovedError && isHashId(nameOrId)) {
+      ids.push(nameOrId)
+    }
+    if (ids.length === 0) {
+      throw err
+    }
+    const partitions = ids.map(id => ({
+      id,
+      name: nameOrId,
+      erasures: new ErasureReports({ ...client.context, stream: id })
+    }))
+
+    return { stream: undefined, partitions }
+  }
+}

@@ -1,0 +1,94 @@
+/** Which partitions get copies of which, and which of them still have to be searched, by one state of the catalog. */
+import { groupBy } from '../base/group-by.js'
+import { partOf } from './state/catalog-state.js'
+import { copiers } from './state/copiers.js'
+import { recoveries } from './state/recoveries.js'
+import type { Height, StreamId } from '../chain/index.js'
+import type { TargetRecord } from '../chain/pb/catalog.pb.js'
+import type { CatalogState } from './state/catalog-state.js'
+import type { Copier } from './state/copiers.js'
+
+/** A copier whose source has erasures for which a partition of its target wasn't searched yet. */
+export interface OpenCopier extends Copier {
+  /** these erasures became due at this height in the catalog, or later */
+  readonly since: Height
+}
+
+export class CopyGraph {
+  readonly #state: CatalogState
+  readonly #lastDue: ReadonlyMap<StreamId, Height>
+  readonly #bySource: ReadonlyMap<StreamId, readonly Copier[]>
+  readonly #byTarget: ReadonlyMap<StreamId, readonly Copier[]>
+  readonly #byWhole: ReadonlyMap<StreamId, readonly TargetRecord[]>
+
+  /** @param lastDue - for each stream, the last height in the catalog at which an erasure or a search became due */
+  constructor (state: CatalogState, lastDue: ReadonlyMap<StreamId, Height>) {
+    const { all, targets } = partOf(state, copiers)
+    this.#state = state
+    this.#lastDue = lastDue
+    this.#bySource = groupBy([...all.values()], ({ source }) => source)
+    this.#byTarget = groupBy([...all.values()], ({ target }) => target)
+    this.#byWhole = groupBy([...targets.values()], ({ whole }) => whole)
+  }
+
+  /** Returns how far a partition was searched; undefined unless it gets copies. */
+  target (stream: StreamId): TargetRecord | undefined {
+    return partOf(this.#state, copiers).targets.get(stream)
+  }
+
+  /** Returns the copiers that read a partition. */
+  from (source: StreamId): readonly Copier[] {
+    return this.#bySource.get(source) ?? []
+  }
+
+  /** Returns the copiers that may write to a partition. */
+  to (stream: StreamId): Copier[] {
+    const ids = new Set([stream, this.target(stream)?.whole ?? stream])
+
+    return [...ids].flatMap(id => this.#byTarget.get(id) ?? [])
+  }
+
+  /** Returns the partitions that a copier may write to. */
+  partitionsOf ({ target }: Pick<Copier, 'target'>): StreamId[] {
+    return this.#byWhole.get(target)?.map(({ stream }) => stream) ?? [target]
+  }
+
+  /** Returns the partitions that get copies from these ones, directly or indirectly, the nearest first. */
+  after (sources: Iterable<StreamId>): Set<StreamId> {
+    const reached = new Set<StreamId>()
+    const targets = new Set<StreamId>()
+    const visited = new Set(sources)
+    for (const source of visited) {
+      for (const copier of this.from(source).filter(({ target }) => !targets.has(target))) {
+        targets.add(copier.target)
+        for (const stream of this.partitionsOf(copier)) {
+          reached.add(stream)
+          visited.add(stream)
+        }
+      }
+    }
+
+    return reached
+  }
+
+  /** Returns the height in the catalog below which the copies of all erasures are due in a partition. */
+  searchedBelow (stream: StreamId): Height {
+    return this.ifCurrent(stream, this.target(stream)?.searchedBelow ?? 0)
+  }
+
+  /** Returns 0 instead of a search's `below` if a recovery has followed, which may have brought trimmed copies back. */
+  ifCurrent (stream: StreamId, below: Height): Height {
+    const recoveredAt = partOf(this.#state, recoveries).get(stream)?.all.at(-1)?.height ?? -1
+
+    return below > recoveredAt ? below : 0
+  }
+
+  /** Returns the copiers for whose copies a partition has to be searched. The results of transactions can't be found. */
+  open (stream: StreamId): OpenCopier[] {
+    const searchedBelow = this.searchedBelow(stream)
+
+    return this.to(stream)
+      .map(copier => ({ ...copier, since: Math.max(searchedBelow, copier.height) }))
+      .filter(({ source, kind, since }) => kind !== 'transactions' && (this.#lastDue.get(source) ?? -1) >= since)
+  }
+}

@@ -1,0 +1,37 @@
+/** A history of bounded size: a value for each event in the catalog, which gets coarser as the events get older. */
+import type { Height } from '../../chain/index.js'
+import type { Step } from '../../chain/pb/catalog.pb.js'
+
+export type { Step }
+
+/** With this many steps, a step of a million events' history covers about half of its own age. */
+export const STEPS_MAX = 32
+
+/**
+ * Returns the steps with a further event. Beyond `STEPS_MAX`, it joins the two neighbors that are closest together for
+ * their age.
+ *
+ * @param join - returns the value that is safe for both events
+ */
+export function withStep (
+  steps: readonly Step[],
+  height: Height,
+  value: number,
+  join: (one: number, other: number) => number
+): Step[] {
+  const all = [...steps, { first: height, last: height, value }]
+  if (all.length <= STEPS_MAX) {
+    return all
+  }
+  const widths = all.slice(1).map(({ last }, index) => (last - all[index]!.first) / (height + 1 - last))
+  const index = widths.indexOf(Math.min(...widths))
+  const older = all[index]!
+  const newer = all[index + 1]!
+
+  return all.toSpliced(index, 2, { first: older.first, last: newer.last, value: join(older.value, newer.value) })
+}
+
+/** Returns the steps that have events at this height or later. */
+export function stepsSince (steps: readonly Step[], since: Height): Step[] {
+  return steps.filter(({ last }) => last >= since)
+}

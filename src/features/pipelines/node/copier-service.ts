@@ -1,0 +1,83 @@
+/** Records and lists the streams to which pipelines and groups copy a stream. */
+import { InvalidArgumentError } from '../../../base/errors.js'
+import { pipelineStreamName } from '../../../chain/index.js'
+import { ensureCopier } from '../../../cluster/add-copier.js'
+import type { StreamId } from '../../../chain/index.js'
+import type { NamedStream } from '../../../cluster/catalog.js'
+import type { Core } from '../../../node/feature.js'
+import type { AddCopierRequest, FindCopiesRequest, StreamCopies } from '../protocol/copies.pb.js'
+
+export type CopierServiceOptions = Pick<Core, 'access' | 'catalog' | 'catalogStream' | 'changeQuota'>
+
+export class CopierService {
+  readonly #options: CopierServiceOptions
+
+  constructor (options: CopierServiceOptions) {
+    this.#options = options
+  }
+
+  /** Returns false if the source isn't a stream of this cluster. */
+  async addCopier (copier: AddCopierRequest, caller: string): Promise<boolean> {
+    const { access, catalog, catalogStream, changeQuota } = this.#options
+    const { source, target, name } = copier
+    await catalogStream.catchUp() // The source may be new, and the target may just have got partitions.
+    if (catalog.byStream(source) == null) {
+      return false
+    }
+    access.demand(caller, 'read', { stream: source })
+    await ensureCopier(this.#options, copier, () => {
+      // So a key can't add copiers faster than it can create pipelines.
+      const own = ownStreamOf(catalog, copier)
+      if (own == null) {
+        throw new InvalidArgumentError(`Stream ${catalog.nameOf(target)} has no pipeline ${name}. Start it again`)
+      }
+      changeQuota.count(caller, own, own.name)
+    })
+
+    return true
+  }
+
+  /** Returns the pipelines that read the stream, those that read their targets, and so on. */
+  async findCopies ({ stream }: FindCopiesRequest): Promise<StreamCopies> {
+    const { catalog, catalogStream } = this.#options
+    await catalogStream.catchUp()
+    const graph = catalog.copyGraph()
+    const copiers = [...new Set([stream, ...graph.after([stream])])].flatMap(source => graph.from(source))
+    const pipelines = copiers.filter(({ kind }) => kind !== 'transactions').flatMap(copier =>
+      graph.partitionsOf(copier).flatMap(target => {
+        const targetName = catalog.nameOf(target)
+        return targetName == null ? [] : [{ name: copier.name, source: copier.source, target, targetName }]
+      })
+    )
+
+    return { pipelines }
+  }
+
+  /**
+   * Checks that a stream may get the durability `interval`. A power failure could then remove blocks that a pipeline
+   * has copied. The error doesn't name the pipelines, because the caller may not be allowed to know of their targets.
+   *
+   * @throws {InvalidArgumentError} if a pipeline reads the stream
+   */
+  async checkHasNoPipelines (stream: StreamId, name: string): Promise<void> {
+    const { catalog, catalogStream } = this.#options
+    await catalogStream.catchUp()
+    if (
+      catalog.copyGraph().from(stream).some(one => one.kind !== 'transactions' && ownStreamOf(catalog, one) != null)
+    ) {
+      throw new InvalidArgumentError(
+        `${name} can't get the durability interval, because a power failure could then remove blocks that a pipeline has copied. Delete its pipelines first, with: catenary pipeline delete TARGET NAME`
+      )
+    }
+  }
+}
+
+/** Returns the stream with a copier's checkpoints; undefined if its pipeline was deleted, or its target removed. */
+export function ownStreamOf (
+  catalog: Pick<Core['catalog'], 'byName' | 'byStream'>,
+  { target, name }: Pick<AddCopierRequest, 'target' | 'name'>
+): NamedStream | undefined {
+  const named = catalog.byStream(target)
+
+  return named == null || named.purgeAt != null ? undefined : catalog.byName(pipelineStreamName(named.name, name))
+}

@@ -1,0 +1,421 @@
+/**
+ * One node's search of one partition for the copies of erased records. A node reports the copies that it finds to the
+ * catalog, and requests their erasure if another node has reported them first. Once none is left, it reports that the
+ * partition is searched.
+ */
+import { InvalidArgumentError, StreamRemovedError, UpgradeNeededError } from '../../../base/errors.js'
+import { idToHash, rangesWithin, startHeightOf } from '../../../chain/index.js'
+import { ALL_HEIGHTS, isInAscending, runsOf, without } from '../../../chain/heights.js'
+import { decodeRuns, encodeRuns } from '../../../chain/run-codec.js'
+import { deleteUncoveredKeys } from '../../../client/admin/key-erasure.js'
+import { hashAt } from '../../../client/read/hash-at.js'
+import { partOf } from '../../../cluster/state/catalog-state.js'
+import { FOUND_RUNS_MAX } from '../../../cluster/state/copiers.js'
+import { searches, unsearchedBelow } from '../../../cluster/state/searches.js'
+import { stepsSince } from '../../../cluster/state/steps.js'
+import { NOTHING_SEARCHED } from '../../../protocols/admin/nothing-searched.js'
+import { decodePipelineCheckpoint } from '../client/checkpoint.js'
+import { SILENT_MS } from '../client/pipeline-lock.js'
+import { ownStreamOf } from './copier-service.js'
+import { CopyIndex } from './copy-index.js'
+import type { WorkOutcome } from '../../../actors/runtime/keyed-job.js'
+import type { Run } from '../../../chain/heights.js'
+import type { DescribedSegment, Height, StreamId } from '../../../chain/index.js'
+import type { CopiesSearched, SearchReport } from '../../../chain/pb/catalog.pb.js'
+import type { Partition } from '../../../client/partition.js'
+import type { OpenCopier } from '../../../cluster/copy-graph.js'
+import type { Core } from '../../../node/feature.js'
+import type { Copy, CopyIndexOptions, Piece } from './copy-index.js'
+
+/** the reference of the requests with which the nodes erase copies */
+export const COPIES_REFERENCE = 'copies-of-erased-records'
+/** A copier may have read a record just before its erasure. It has this long to write the copy, in ms. */
+const WRITE_MS = 3_000
+
+export type TargetSearchOptions =
+  & Pick<Core, 'catalog' | 'catalogStream' | 'client' | 'clock' | 'members' | 'self' | 'shards'>
+  & CopyIndexOptions
+
+/** The erasures that the node searches for at present. Later ones wait for the next round, so that this one ends. */
+interface Round {
+  /** the round is for the erasures that became due from the height `since` in the catalog on, and below `below` */
+  readonly since: Height
+  readonly below: Height
+  readonly copiers: readonly OpenCopier[]
+  /** the heights of these erasures, by source */
+  readonly erased: ReadonlyMap<StreamId, readonly Run[]>
+  readonly beganMs: number
+}
+
+/** The partition, as one attempt has found it. */
+interface Target {
+  readonly partition: Partition
+  readonly newest: DescribedSegment
+  readonly index: CopyIndex
+  readonly signal: AbortSignal
+}
+
+type FoundCopy = Copy & Pick<Piece, 'source'>
+
+export class TargetSearch {
+  readonly #stream: StreamId
+  readonly #options: TargetSearchOptions
+  /** the index, and the compaction and the recovery after which it was built */
+  #indexed: { readonly index: CopyIndex, readonly history: string } | undefined
+  /** the pieces that had no copy of an earlier erasure. Only the erasures of later rounds can concern them */
+  readonly #clean = new WeakSet<Piece>()
+  #round: Round | undefined
+  /** the height in the catalog below which this node has examined the other nodes' reports */
+  #examinedBelow = 0
+
+  constructor (stream: StreamId, options: TargetSearchOptions) {
+    this.#stream = stream
+    this.#options = options
+  }
+
+  get indexBytes (): number {
+    return this.#indexed?.index.bytes ?? 0
+  }
+
+  /** Returns true if there are erasures or reports to attend to, or new records that may be late copies. */
+  hasWork (): boolean {
+    const { own, others } = this.#reports()
+    const isNew = ({ found, height }: SearchReport): boolean => found.length > 0 && height >= this.#examinedBelow
+
+    return this.#openCopiers().length > 0 || (own?.found.length ?? 0) > 0 || others.some(isNew) || this.#mayHaveLate()
+  }
+
+  /** Makes one attempt to finish the search. */
+  async advance (signal: AbortSignal): Promise<WorkOutcome> {
+    const { catalog } = this.#options
+    const asOf = catalog.end
+    const round = this.#currentRound()
+    if (catalog.isPurged(this.#stream)) {
+      // Nothing is left to search. What backups and further targets have of the stream counts as unsearched.
+      await this.#report({ ...round && { since: round.since, below: round.below }, searchedFrom: NOTHING_SEARCHED })
+      this.#examinedBelow = asOf
+      return 'done'
+    }
+    // This is asked before the target's end, so that the end is above all copies that were on their way.
+    const isWritten = round != null && await this.#isWritten(round, signal)
+    const target = await this.#read(round != null || this.#reported().length > 0, signal)
+    const { erasable, kept } = await this.#byErasability(await this.#find(target, round), target)
+    if (erasable.length > 0) {
+      return await this.#makeDue(erasable, target)
+    }
+    for (const piece of target.index.pieces) {
+      this.#clean.add(piece)
+    }
+    this.#examinedBelow = asOf
+    if (round != null && isWritten) {
+      await this.#finish(round, kept, target)
+    } else if ((this.#reports().own?.found.length ?? 0) > 0) {
+      await this.#report({})
+    }
+
+    return round == null || isWritten ? 'done' : 'unfinished'
+  }
+
+  /** Returns the copiers with erasures for which neither two nodes nor this one have finished a search. */
+  #openCopiers (): OpenCopier[] {
+    const { catalog } = this.#options
+    const graph = catalog.copyGraph()
+    const open = graph.open(this.#stream)
+    const below = graph.ifCurrent(this.#stream, this.#reports().own?.below ?? 0)
+
+    return open.some(({ source }) => catalog.lastDue.get(source)! >= below) ? open : []
+  }
+
+  #currentRound (): Round | undefined {
+    const { catalog, clock } = this.#options
+    const graph = catalog.copyGraph()
+    const copiers = this.#openCopiers()
+    const reported = Math.max(graph.searchedBelow(this.#stream), this.#reports().own?.below ?? 0)
+    if (copiers.length === 0) {
+      this.#round = undefined
+    } else if (graph.ifCurrent(this.#stream, this.#round?.below ?? 0) <= reported) {
+      const since = copiers.reduce((first, copier) => Math.min(first, copier.since), Infinity)
+      const erased = new Map(copiers.map(({ source }) => [source, catalog.erasedIn(source, ALL_HEIGHTS, since)]))
+      this.#round = { since, below: catalog.end, copiers, erased, beganMs: clock.nowMs() }
+    }
+
+    return this.#round
+  }
+
+  /** Returns true once the copiers have had their time, and no running pipeline is still before an erased record. */
+  async #isWritten ({ copiers, erased, beganMs }: Round, signal: AbortSignal): Promise<boolean> {
+    const { clock } = this.#options
+    await clock.delay(Math.max(0, beganMs + WRITE_MS - clock.nowMs()), signal)
+    for (const copier of copiers.filter(({ kind }) => kind === 'pipeline')) {
+      const end = erased.get(copier.source)!.at(-1)?.to ?? 0
+      if (end > 0 && await this.#isRunningBelow(copier, end, signal)) {
+        return false
+      }
+    }
+
+    return true
+  }
+
+  async #isRunningBelow (copier: OpenCopier, end: Height, signal: AbortSignal): Promise<boolean> {
+    const { catalog, client, clock } = this.#options
+    const named = ownStreamOf(catalog, copier)
+    if (named == null) {
+      return false
+    }
+    try {
+      const own = await client.openPartition(named.stream, { signal })
+      const { token } = await own.tail({ signal })
+      if (token == null) {
+        return false
+      }
+      const { data, timestamp } = await own.fetch(token, { signal })
+      const { source, released, upTo } = decodePipelineCheckpoint(data)
+
+      return source === copier.source && !released && upTo < end && clock.nowMicros() - timestamp < SILENT_MS * 1000
+    } catch (err) {
+      // Any writer of the target can append something that is no checkpoint.
+      if ([InvalidArgumentError, StreamRemovedError, UpgradeNeededError].some(kind => err instanceof kind)) {
+        return false
+      }
+      throw err
+    }
+  }
+
+  /**
+   * Brings the index up to the target's end.
+   *
+   * @param isWhole - false if only the records after the last search matter
+   */
+  async #read (isWhole: boolean, signal: AbortSignal): Promise<Target> {
+    const { catalog, catalogStream, client } = this.#options
+    const partition = await client.openPartition(this.#stream, { signal })
+    const { end } = await partition.tail({ fresh: true, signal })
+    const newest = await partition.provenSegment(signal)
+    // A copier is in the catalog before it writes, so all those below the end are known after this.
+    await catalogStream.catchUp()
+    const start = startHeightOf(newest.descriptor)
+    const history = `${newest.descriptor.compacted?.manifestHeight} ${
+      catalog.lastRecoveryOf(this.#stream)?.recovery.id
+    }`
+    if (this.#indexed?.history !== history || (isWhole && this.#indexed.index.from > start)) {
+      const from = isWhole ? start : Math.max(start, Math.min(end, this.#searchedEnd() ?? 0))
+      this.#indexed = { index: new CopyIndex(from, this.#options), history }
+    }
+    const { index } = this.#indexed
+    const copiers = catalog.copyGraph().to(this.#stream).filter(({ kind }) => kind !== 'transactions')
+    await index.extend(partition, { from: start, to: end }, copiers, signal)
+
+    return { partition, newest, index, signal }
+  }
+
+  /** Returns the copies of erased records whose own erasure isn't due yet, in the order of their heights. */
+  async #find (target: Target, round: Round | undefined): Promise<FoundCopy[]> {
+    const { catalog } = this.#options
+    const below = round?.below ?? catalog.copyGraph().searchedBelow(this.#stream)
+    const reported = this.#reported()
+    const found: FoundCopy[][] = []
+    for (const piece of target.index.pieces) {
+      const { source, sourceHeights, heights } = piece
+      const dueSince = (since: Height): readonly Run[] => catalog.erasedIn(source, sourceHeights, since)
+      const ofRound = round?.erased.get(source) ?? []
+      if (reported.some(runs => rangesWithin(runs, heights.from, heights.to).length > 0)) {
+        found.push(await this.#copiesIn(piece, dueSince(0), target))
+      } else if (this.#clean.has(piece)) {
+        found.push(await this.#copiesIn(piece, ofRound, target))
+      } else {
+        const later = without(dueSince(below), rangesWithin(ofRound, sourceHeights.from, sourceHeights.to))
+        found.push(await this.#copiesIn(piece, without(dueSince(0), later), target))
+      }
+    }
+
+    return found.flat().sort((a, b) => a.height - b.height)
+  }
+
+  async #copiesIn (piece: Piece, ranges: readonly Run[], target: Target): Promise<FoundCopy[]> {
+    const { partition, newest, index, signal } = target
+    const copies = await index.find(piece, ranges, partition, startHeightOf(newest.descriptor), signal)
+    const due = copies.length === 0 ? [] : this.#options.catalog.erasedIn(this.#stream, piece.heights)
+
+    return copies.filter(({ height }) => !isInAscending(due, height)).map(copy => ({ ...copy, source: piece.source }))
+  }
+
+  async #byErasability (
+    copies: readonly FoundCopy[],
+    { partition: { context }, newest, signal }: Target
+  ): Promise<Record<'erasable' | 'kept', FoundCopy[]>> {
+    const sorted: Record<'erasable' | 'kept', FoundCopy[]> = { erasable: [], kept: [] }
+    let known: { readonly segment: DescribedSegment, readonly end: Height } | undefined
+    for (const copy of copies) {
+      if (known == null || copy.height >= known.end) {
+        known = await context.proven.containing(context, copy.height, newest, signal)
+      }
+      sorted[known.segment.descriptor.settings.erasable === true ? 'erasable' : 'kept'].push(copy)
+    }
+
+    return sorted
+  }
+
+  /** Requests the erasure of the copies that another node has found too, or else reports them. */
+  async #makeDue (copies: readonly FoundCopy[], { partition, signal }: Target): Promise<WorkOutcome> {
+    const { catalog, catalogStream, members } = this.#options
+    const some = copies.slice(0, FOUND_RUNS_MAX)
+    const all = await partition.erasures.withEarlierRecords(some.map(({ height }) => height), signal)
+    const heights = all.slice(0, FOUND_RUNS_MAX)
+    const searchedBelow = catalog.copyGraph().searchedBelow(this.#stream)
+    const isLate = ({ source, sourceHeight: from }: FoundCopy): boolean =>
+      catalog.firstErasedIn(source, { from, to: from + 1 }, searchedBelow) == null
+    const since = some.some(isLate) ? 0 : searchedBelow
+    const { own, others } = this.#reports()
+    const confirmed = members.nodes().length === 1 ? heights : longestStart(heights, others)
+    if (confirmed.length === 0) {
+      const found = encodeRuns(runsOf(heights))
+      if (own == null || without(runsOf(heights), decodeRuns(own.found)).length > 0) {
+        await this.#report({ found, since: Math.min(since, own?.found.length ? own.since : since) })
+        return 'more'
+      }
+      return 'unfinished'
+    }
+    // Without a hash, a request is refused below a compaction's horizon.
+    const lastHash = await hashAt(partition, confirmed.at(-1)!, signal) ?? new Uint8Array(0)
+    await deleteUncoveredKeys(partition, confirmed.map(height => ({ height })), signal)
+    await catalogStream.submit({
+      erasureRequested: {
+        streamId: idToHash(this.#stream),
+        runs: encodeRuns(runsOf(confirmed)),
+        delayMs: 0,
+        reference: COPIES_REFERENCE,
+        lastHash,
+        copiesSince: since
+      }
+    })
+
+    return 'more'
+  }
+
+  /** Reports that a round is over, with what it couldn't erase or trace. */
+  async #finish (round: Round, allKept: readonly FoundCopy[], target: Target): Promise<void> {
+    const { since, below, erased } = round
+    const kept = allKept.filter(({ source, sourceHeight }) => isInAscending(erased.get(source) ?? [], sourceHeight))
+    const untraced: StreamId[] = []
+    for (const source of erased.keys()) {
+      if (await this.#hasUntraced(source, since, target)) {
+        untraced.push(source)
+      }
+    }
+    await this.#report({
+      since,
+      below,
+      end: target.index.end,
+      searchedFrom: this.#searchedFrom(round, target.newest),
+      untraced,
+      kept: [...new Set(kept.map(({ source }) => source))],
+      keptEnd: (kept.at(-1)?.height ?? -1) + 1
+    })
+  }
+
+  /** Returns true if the target has results of records that a search in the source couldn't see. */
+  async #hasUntraced (source: StreamId, since: Height, target: Target): Promise<boolean> {
+    const { catalog, client } = this.#options
+    const steps = stepsSince(partOf(catalog.state, searches).get(source) ?? [], since)
+    if (steps.length === 0) {
+      return false
+    }
+    const { signal } = target
+    const hasGaps = catalog.lastRecoveryOf(source) != null && catalog.whyGone(source) == null
+    const recoveries = hasGaps ? await (await client.openPartition(source, { signal })).recoveries({ signal }) : []
+    const trimmed = { from: 0, to: unsearchedBelow(steps) }
+    const gaps = without(recoveries.map(({ cut, resumeAt }) => ({ from: cut, to: resumeAt })), [trimmed])
+    const unsearched = trimmed.to === 0 ? gaps : [trimmed, ...gaps]
+    for (const piece of target.index.pieces) {
+      if (piece.source === source && (await this.#copiesIn(piece, unsearched, target)).length > 0) {
+        return true
+      }
+    }
+
+    return false
+  }
+
+  /** Returns the target's first kept height if it has lost records, among which there may have been copies. */
+  #searchedFrom ({ since, erased }: Round, { descriptor }: DescribedSegment): Height | undefined {
+    const { catalog } = this.#options
+    const from = descriptor.firstKept?.height ?? 0
+    if (from === 0 && descriptor.lastRecovery == null) {
+      return undefined
+    }
+    // Each recorded search makes the further targets search too. Among streams that copy each other, that has to end.
+    const isRepeat = from <= catalog.unsearchedBelow(this.#stream) &&
+      [...erased.keys()].every(source => catalog.erasuresOf(source).every(({ due = -1 }) => due < since))
+
+    return isRepeat && catalog.copyGraph().after([this.#stream]).has(this.#stream) ? undefined : from
+  }
+
+  /** Replaces this node's report. It keeps what the node has reported of its last finished round. */
+  async #report (changes: Partial<CopiesSearched>): Promise<void> {
+    const { since = 0, below = 0, end = 0, searchedFrom } = this.#reports().own ?? {}
+    const nothing = { found: new Uint8Array(0), untraced: [], kept: [], keptEnd: 0 }
+    const isKept = changes.below == null && below > this.#options.catalog.copyGraph().searchedBelow(this.#stream)
+    const report = { target: this.#stream, ...nothing, since, below, end, searchedFrom, ...changes }
+
+    await this.#options.catalogStream.submit({
+      copiesSearched: isKept ? { ...report, since: Math.min(since, report.since) } : report
+    })
+  }
+
+  /**
+   * Returns true if the target has records that this node hasn't seen, and that may be copies of erased records. A
+   * copier that was frozen, or a slow writer of dead letters, can write them after the search has ended.
+   */
+  #mayHaveLate (): boolean {
+    const { catalog, shards } = this.#options
+    const index = this.#indexed?.index
+    const end = index?.end ?? this.#searchedEnd()
+    if (end == null || (shards.tail(this.#stream)?.commitEnd ?? 0) <= end) {
+      return false
+    }
+
+    return catalog.copyGraph().to(this.#stream).some(copier => {
+      const from = copier.kind === 'pipeline' ? (index?.lastCopiedBy(copier) ?? -1) + 1 : 0
+      const ahead = { from, to: ALL_HEIGHTS.to }
+      return copier.kind !== 'transactions' && catalog.firstErasedIn(copier.source, ahead, copier.height) != null
+    })
+  }
+
+  /** Returns the height up to which the target was searched for all erasures; undefined if it never was. */
+  #searchedEnd (): Height | undefined {
+    const graph = this.#options.catalog.copyGraph()
+    const { own, others } = this.#reports()
+    const isFinished = ({ below }: SearchReport): boolean => graph.ifCurrent(this.#stream, below) > 0
+    const finished = own != null && isFinished(own) ? [own] : others.filter(isFinished)
+
+    return finished.length === 0 ? undefined : Math.min(...finished.map(({ end }) => end))
+  }
+
+  /** Returns the heights in each report that has any. */
+  #reported (): Run[][] {
+    const { own, others } = this.#reports()
+
+    return [...own == null ? [] : [own], ...others].filter(({ found }) => found.length > 0)
+      .map(({ found }) => decodeRuns(found))
+  }
+
+  /** Returns this node's last report, and those of the other present nodes. */
+  #reports (): { readonly own: SearchReport | undefined, readonly others: readonly SearchReport[] } {
+    const { catalog, members, self } = this.#options
+    const node = catalog.member(self)?.host ?? self
+    const all = catalog.copyGraph().target(this.#stream)?.reports.filter(report => members.has(report.node)) ?? []
+
+    return { own: all.find(report => report.node === node), others: all.filter(report => report.node !== node) }
+  }
+}
+
+/**
+ * Returns the longest beginning of these heights that one report has. Only a beginning will do, because in a compacted
+ * stream a copy must not be erased before the earlier records of its key.
+ */
+function longestStart (heights: readonly Height[], reports: readonly SearchReport[]): readonly Height[] {
+  const runs = runsOf(heights)
+  const ends = reports.map(({ found }) => without(runs, decodeRuns(found))[0]?.from ?? Infinity)
+  const end = Math.max(0, ...ends)
+
+  return heights.filter(height => height < end)
+}

@@ -1,0 +1,224 @@
+/** The places of which the catalog knows whether they have erased data. Every node gives the same answer for them. */
+import { THE_STREAM } from '../../actors/maintenance/data-place.js'
+import { namedBySeal, startHeightOf, wholePipelineName } from '../../chain/index.js'
+import { backups, labeledBackups } from '../../cluster/state/backups.js'
+import { partOf } from '../../cluster/state/catalog-state.js'
+import { isPending } from '../../cluster/state/erasures.js'
+import { members } from '../../cluster/state/members.js'
+import { recoveries } from '../../cluster/state/recoveries.js'
+import { NOTHING_SEARCHED } from '../../protocols/admin/nothing-searched.js'
+import type { DataPlace, PlaceEntry } from '../../actors/maintenance/data-place.js'
+import type { StreamHeads } from '../../actors/sealed/stream-heads.js'
+import type { Height, StreamId } from '../../chain/index.js'
+import type { LeftInBackup } from '../../chain/pb/catalog.pb.js'
+import type { CatalogActor } from '../../cluster/catalog.js'
+import type { Copier } from '../../cluster/state/copiers.js'
+import type { Erasure } from '../../cluster/state/erasures.js'
+
+const ERASE_THERE = `Find them, and run catenary stream erase ${THE_STREAM} with the same reference`
+
+export interface CatalogPlacesOptions {
+  /** peer id of this cell */
+  readonly self: string
+  readonly catalog: CatalogActor
+  readonly heads: Pick<StreamHeads, 'of'>
+}
+
+/** The requests that are still pending, and those whose search has to be repeated. */
+export class Requests implements DataPlace {
+  readonly #options: CatalogPlacesOptions
+
+  constructor (options: CatalogPlacesOptions) {
+    this.#options = options
+  }
+
+  entries ([stream]: readonly StreamId[]): PlaceEntry[] {
+    const all = this.#options.catalog.erasuresOf(stream!).filter(({ canceled }) => canceled == null)
+    const pending = all.filter(isPending).map(({ height: request, dueAt: until }): PlaceEntry => (
+      {
+        kind: 'request',
+        name: `the request ${request}`,
+        state: 'waiting',
+        detail: 'it can be canceled',
+        request,
+        until
+      }
+    ))
+    // A later search with the same reference replaces an earlier one.
+    const searches = new Map(all.filter(one => one.searchedFrom != null).map(one => [one.reference, one]))
+
+    return [...pending, ...[...searches.values()].flatMap(erasure => this.#unsearched(erasure))]
+  }
+
+  /** Returns an entry if the stream has records that the erasure's search couldn't see. */
+  #unsearched ({ stream, height: request, searchedFrom = 0 }: Erasure): PlaceEntry[] {
+    const { catalog } = this.#options
+    const named = catalog.byStream(stream)
+    const place = { kind: 'stream', stream, request } as const
+    if (named == null) {
+      return []
+    }
+    if (named.purgeAt != null && searchedFrom === NOTHING_SEARCHED) {
+      const detail = "it is removed, and can't be searched. It can be undeleted"
+      return [{ ...place, state: 'waiting', detail, until: named.purgeAt }]
+    }
+    if (searchedFrom !== NOTHING_SEARCHED && searchedFrom <= this.#restoredFrom(stream, request)) {
+      return []
+    }
+
+    return [{ ...place, state: 'action', detail: "records are back that the search couldn't see. Repeat the erasure" }]
+  }
+
+  /** Returns a stream's first kept height if a recovery has followed a request, and otherwise Infinity. */
+  #restoredFrom (stream: StreamId, request: Height): Height {
+    const { catalog, heads } = this.#options
+    const listed = partOf(catalog.state, recoveries).get(stream)
+    if (listed == null || listed.all.at(-1)!.height < request) {
+      return Infinity
+    }
+    const restored = namedBySeal(stream, listed.last.seal.frameBytes)?.descriptor
+    const head = heads.of(stream)?.descriptor
+    const isAfterRecovery = head != null && head.baseHeight >= listed.last.recovery.resumeAt
+
+    return (isAfterRecovery ? head : restored)?.firstKept?.height ?? 0
+  }
+}
+
+/** The streams to which pipelines, dead letters and transactions have written results. */
+export class Targets implements DataPlace {
+  readonly #options: CatalogPlacesOptions
+
+  constructor (options: CatalogPlacesOptions) {
+    this.#options = options
+  }
+
+  entries (streams: readonly StreamId[]): PlaceEntry[] {
+    const graph = this.#options.catalog.copyGraph()
+    const covered = new Set(streams)
+
+    return streams.filter(stream => graph.target(stream) != null).flatMap(about => {
+      const copiers = graph.to(about).filter(({ source }) => covered.has(source))
+      return copiers.length === 0 ? [] : [...this.#unsearched(about), ...this.#forPeople(about, copiers)]
+    })
+  }
+
+  /** Returns what the nodes still have to find, or to confirm. */
+  #unsearched (about: StreamId): PlaceEntry[] {
+    const { catalog, self } = this.#options
+    const graph = catalog.copyGraph()
+    const until = catalog.byStream(about)?.purgeAt
+    const detail = until == null
+      ? 'two nodes have to find the copies'
+      : "it is removed, and can't be searched. It can be undeleted"
+    const place = { kind: 'stream', state: 'waiting', about, detail, until } as const
+    const open = graph.open(about).map(({ source, since }) => ({ ...place, stream: source, since }))
+    // This node's own find counts even if two other nodes have reported that there is nothing.
+    const node = catalog.member(self)?.host ?? self
+    const own = graph.target(about)!.reports.find(report => report.node === node && report.found.length > 0)
+    const unconfirmed = own == null || catalog.isPurged(about)
+      ? []
+      : graph.to(about).map(({ source }) => ({ ...place, stream: source, since: own.since }))
+
+    return [...open, ...unconfirmed]
+  }
+
+  /** Returns what the nodes can't erase, and the entries that say what they have erased. */
+  #forPeople (about: StreamId, copiers: readonly Copier[]): PlaceEntry[] {
+    const { catalog, heads } = this.#options
+    const { untraced, kept, keptEnd, whole } = catalog.copyGraph().target(about)!
+    const head = heads.of(about)
+    if (head == null) {
+      return [] // It is purged.
+    }
+    const place = { kind: 'stream', about } as const
+    const action = { ...place, state: 'action', isSettledByErasure: true } as const
+    const isTrimmedAway = startHeightOf(head.descriptor) >= keptEnd
+
+    return [
+      ...copiers.filter(({ kind, source }) => kind === 'transactions' && about === whole && catalog.lastDue.has(source))
+        .map(({ source: stream, height: since }) => (
+          { ...action, stream, since, detail: `a group's transactions have written results to it. ${ERASE_THERE}` }
+        )),
+      ...untraced.map(({ source: stream, since, below }) => (
+        { ...action, stream, since, below, detail: `it has results of records that are gone. ${ERASE_THERE}` }
+      )),
+      ...(isTrimmedAway ? [] : kept).map(({ source: stream, since, below }): PlaceEntry => (
+        { ...place, state: 'kept', stream, since, below, detail: "its copies aren't erasable, and stay until a trim" }
+      )),
+      ...copiers.map((copier): PlaceEntry => ({ ...place, state: 'done', detail: describeCopies(copier) }))
+    ]
+  }
+}
+
+function describeCopies ({ kind, name }: Copier): string {
+  if (kind === 'pipeline') {
+    return `the results of the pipeline ${wholePipelineName(name)}`
+  }
+
+  return kind === 'deadLetters' ? 'the dead letters' : 'the results of transactions'
+}
+
+/** The backups and standbys, by their last reports. */
+export class Backups implements DataPlace {
+  readonly #options: CatalogPlacesOptions
+
+  constructor (options: CatalogPlacesOptions) {
+    this.#options = options
+  }
+
+  entries (streams: readonly StreamId[]): PlaceEntry[] {
+    const { catalog } = this.#options
+
+    return labeledBackups(partOf(catalog.state, backups)).flatMap(({ label, isStandby, erasures }): PlaceEntry[] => {
+      const { erasedBelow: since = 0, left = [] } = erasures ?? {}
+      const place = { kind: 'backup', name: `the ${isStandby ? 'standby' : 'backup'} ${label}` } as const
+      const detail = 'its next run erases the data. If it was deleted, an operator has to run catenary backup forget'
+      const behind = streams.filter(stream => (catalog.lastDue.get(stream) ?? -1) >= since)
+
+      return [
+        { ...place, state: 'done', detail: 'no run has the data' },
+        ...behind.map((stream): PlaceEntry => ({ ...place, state: 'waiting', stream, since, detail })),
+        ...left.map(one => ({ ...place, stream: one.stream, since: one.since, ...describeLeft(one) }))
+      ]
+    })
+  }
+}
+
+function describeLeft ({ lockedUntil }: LeftInBackup): Pick<PlaceEntry, 'state' | 'detail' | 'until'> {
+  if (lockedUntil == null) {
+    const detail = "older runs have records that the search couldn't see. They expire, or a lower --keep deletes them"
+    return { state: 'waiting', detail }
+  }
+
+  return {
+    state: 'kept',
+    detail: 'locked versions of files remain',
+    until: lockedUntil === 0 ? undefined : lockedUntil
+  }
+}
+
+/** The data directories of removed nodes, in which nothing is erased. */
+export class FormerNodes implements DataPlace {
+  readonly #options: CatalogPlacesOptions
+
+  constructor (options: CatalogPlacesOptions) {
+    this.#options = options
+  }
+
+  entries ([stream]: readonly StreamId[]): PlaceEntry[] {
+    const { catalog } = this.#options
+    const { formerNames, formerHosts } = partOf(catalog.state, members)
+    const named = catalog.byStream(stream!)
+    const createdAt = named == null || named.hasReturned === true ? 0 : named.height
+
+    return catalog.unforgotten.filter(peerId => catalog.removedAt(peerId)! > createdAt).map((peerId): PlaceEntry => {
+      const name = formerNames.get(peerId) ?? peerId
+      if (formerHosts.has(peerId)) {
+        return { kind: 'node', name: `the former cell ${name}`, state: 'waiting', detail: 'its node deletes its files' }
+      }
+      const detail = `an operator has to wipe its disk, and run catenary node forget ${peerId}`
+
+      return { kind: 'node', name: `the former node ${name}`, state: 'action', detail }
+    })
+  }
+}

@@ -1,0 +1,176 @@
+/**
+ * Decides which of a partition's erasures the entry of a place concerns. That keeps an erasure done while later ones
+ * are in progress. An entry may be about a stream with copies, whose erasures became due later than the originals.
+ */
+import { groupBy } from '../../base/group-by.js'
+import { rangesWithin } from '../../chain/index.js'
+import { isPending } from '../../cluster/state/erasures.js'
+import { stepsSince } from '../../cluster/state/steps.js'
+import { isMerged } from '../../protocols/admin/merged-erasure.js'
+import type { PlaceEntry } from '../../actors/maintenance/data-place.js'
+import type { Height, StreamId } from '../../chain/index.js'
+import type { CatalogActor } from '../../cluster/catalog.js'
+import type { Erasure } from '../../cluster/state/erasures.js'
+
+/** An entry with the erasures that it concerns, of which there is at least one. */
+export interface CoveredEntry {
+  readonly entry: PlaceEntry
+  readonly erasures: readonly Erasure[]
+  /** the height in the catalog from which due erasures are concerned */
+  readonly since: Height
+  /** true if the entry doesn't concern all erasures from `since` on */
+  readonly isSelective: boolean
+}
+
+/** An erasure that a person has requested in a stream with copies, because the nodes couldn't find these. */
+interface FollowUp {
+  readonly request: Erasure
+  readonly original: Erasure
+}
+
+export class ErasureCoverage {
+  /** the partition, and then those that have copies of it, the nearest first */
+  readonly streams: readonly StreamId[]
+  /** the partition's erasures that the report is about, without canceled ones */
+  readonly erasures: readonly Erasure[]
+  readonly #catalog: CatalogActor
+  readonly #root: StreamId
+  readonly #covered: ReadonlySet<StreamId>
+  readonly #requests = new Map<StreamId, readonly Erasure[]>()
+  readonly #followUps: FollowUp[] = []
+
+  /** @param reference - only covers the erasures with this reference @default all */
+  constructor (catalog: CatalogActor, root: StreamId, reference?: string) {
+    this.#catalog = catalog
+    this.#root = root
+    this.#covered = new Set([root, ...catalog.copyGraph().after([root])])
+    this.streams = [...this.#covered]
+    this.erasures = this.#requestsOf(root).filter(erasure => reference == null || erasure.reference === reference)
+  }
+
+  /** Returns those entries that concern any of the erasures. */
+  select (entries: readonly PlaceEntry[]): CoveredEntry[] {
+    // These come first, because the other entries also concern the erasures that settle them.
+    const unsettled = entries.filter(entry => entry.isSettledByErasure === true).flatMap(entry => this.#settle(entry))
+    const others = entries.filter(entry => entry.isSettledByErasure !== true).map(entry => this.#cover(entry))
+
+    return [...others, ...unsettled].filter(({ erasures }) => erasures.length > 0)
+  }
+
+  #cover (entry: PlaceEntry): CoveredEntry {
+    const { request, below = Infinity } = entry
+    if (request != null) {
+      const erasures = this.erasures.filter(({ height }) => height === request)
+      return { entry, erasures, since: erasures[0]?.due ?? 0, isSelective: true }
+    }
+    const since = this.#sinceInRoot(entry)
+    // Of the merged erasures, only the last height at which one became due is known.
+    const erasures = this.erasures.filter(one =>
+      one.due != null && one.due >= since && (one.due < below || isMerged(one))
+    )
+
+    return { entry, erasures, since, isSelective: below < Infinity && !erasures.some(isMerged) }
+  }
+
+  /** Returns what is left of an entry that a person settles by erasing in its stream too. */
+  #settle (entry: PlaceEntry): CoveredEntry[] {
+    const covered = this.#cover(entry)
+    // The references of merged erasures are no longer in the catalog's state.
+    const originals = covered.erasures.filter(erasure => !isMerged(erasure))
+    const partitions = originals.length === 0 ? [] : this.#catalog.partitionsOf(entry.about!)
+    const byReference = partitions.map(({ stream }) => groupBy(this.#requestsOf(stream), ({ reference }) => reference))
+    const unsettled: Erasure[] = []
+    const pending: CoveredEntry[] = []
+    for (const original of originals) {
+      // Without a reference, only a later request can be meant as an answer.
+      const isAnswer = ({ height }: Erasure): boolean =>
+        original.reference === '' ? height > original.height : height !== original.height
+      const requests = byReference.flatMap(ofPartition => ofPartition.get(original.reference)?.find(isAnswer) ?? [])
+      if (requests.length === 0) {
+        unsettled.push(original)
+      }
+      for (const request of requests) {
+        this.#followUps.push({ request, original })
+        if (isPending(request)) {
+          const waiting = { state: 'waiting', detail: 'its erasure can be canceled', until: request.dueAt } as const
+          pending.push({
+            entry: { ...entry, ...waiting },
+            erasures: [original],
+            since: original.due!,
+            isSelective: true
+          })
+        }
+      }
+    }
+
+    return [{ ...covered, erasures: unsettled, isSelective: true }, ...pending]
+  }
+
+  /** Returns the height from which the root's due erasures are concerned by an entry; Infinity if none is. */
+  #sinceInRoot (entry: PlaceEntry): Height {
+    if (entry.stream == null) {
+      return entry.since ?? 0
+    }
+    const stream = this.#catalog.byStream(entry.stream)?.genesis.companionOf ?? entry.stream
+    if (!this.#covered.has(stream)) {
+      return Infinity
+    }
+    const sinces = this.#sincesUpstream(stream, this.#narrowed(stream, entry))
+    let since = sinces.get(this.#root) ?? Infinity
+    for (const { request, original } of this.#followUps) {
+      if (request.due != null && request.due >= (sinces.get(request.stream) ?? Infinity)) {
+        since = Math.min(since, original.due!)
+      }
+    }
+
+    return since
+  }
+
+  /** Returns the height at which the first erasure became due that names some of the entry's heights. */
+  #narrowed (stream: StreamId, { since = 0, heights }: PlaceEntry): Height {
+    if (heights == null) {
+      return since
+    }
+    let first = Infinity
+    for (const erasure of this.#requestsOf(stream).filter(({ due }) => due != null && due >= since)) {
+      if (isMerged(erasure)) {
+        return since
+      }
+      if (rangesWithin(erasure.runs, heights.from, heights.to).length > 0) {
+        first = Math.min(first, erasure.due!)
+      }
+    }
+
+    return first
+  }
+
+  /**
+   * Follows the copies back to their sources. For each stream on the way, returns the height from which its erasures
+   * may have led to what became due in `stream` from the height `since` on.
+   */
+  #sincesUpstream (stream: StreamId, since: Height): Map<StreamId, Height> {
+    const graph = this.#catalog.copyGraph()
+    const sinces = new Map([[stream, since]])
+    const changed = [stream]
+    for (const target of changed) {
+      const passes = stepsSince(graph.target(target)?.passes ?? [], sinces.get(target)!)
+      const inSources = Math.min(...passes.map(({ value }) => value))
+      for (const { source } of graph.to(target).filter(({ source }) => this.#covered.has(source))) {
+        if (inSources < (sinces.get(source) ?? Infinity)) {
+          sinces.set(source, inSources)
+          changed.push(source)
+        }
+      }
+    }
+
+    return sinces
+  }
+
+  #requestsOf (stream: StreamId): readonly Erasure[] {
+    const requests = this.#requests.get(stream) ??
+      this.#catalog.erasuresOf(stream).filter(({ canceled }) => canceled == null)
+    this.#requests.set(stream, requests)
+
+    return requests
+  }
+}

@@ -1,0 +1,229 @@
+/** An erasure is done when no place that the cluster knows has the data. */
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { dirname, join } from 'node:path'
+import { expect } from 'chai'
+import { InvalidArgumentError, NotAllowedError } from '../../src/base/errors.js'
+import { idToHash, reportLines } from '../../src/chain/index.js'
+import { encodeRuns } from '../../src/chain/run-codec.js'
+import { erasureStateOf } from '../../src/client/admin/erasure-state.js'
+import { openStore } from '../../src/features/archive/store/open-store.js'
+import { backup, restore } from '../../src/features/backup/index.js'
+import { filesWith } from '../cluster/data-files.js'
+import { erasedInCluster, leftInCluster } from '../cluster/erasure-reports.js'
+import { failureOf } from '../cluster/eventually.js'
+import { runCommand } from '../cluster/run-command.js'
+import { VirtualCluster } from '../cluster/virtual-cluster.js'
+import type { Client, Stream, StreamSettings } from '../../src/api/surface.js'
+import type { CatalogChange } from '../../src/chain/index.js'
+
+const SECRET = 'ada@example.com'
+const NOW = { delayMs: 0, reference: 'T-9' }
+
+describe('the report of an erasure', function () {
+  this.timeout(120_000)
+  let cluster: VirtualCluster
+  let client: Client
+  let orders: Stream
+  let folder: string
+
+  beforeEach(async () => {
+    cluster = await VirtualCluster.start(3, { closed: true })
+    client = await cluster.operator()
+    folder = join(cluster.dir, 'backup')
+    orders = await create('orders')
+    await orders.append({ key: 'ada', value: SECRET })
+    await orders.append({ key: 'bob', value: 'bob' })
+  })
+  afterEach(async () => {
+    await cluster.stop()
+  })
+
+  const create = async (name: string, settings: StreamSettings = {}): Promise<Stream> =>
+    await client.createStream(name, { content: 'records', segmentBytes: 65_536, ...settings })
+  const linesOf = async (stream = orders): Promise<string[]> =>
+    reportLines(await stream.erasures.report()).slice(0, -1).map(line =>
+      line.replaceAll(folder, 'B').replace(/ +/g, ' ')
+    )
+  const submit = async (node: number, change: CatalogChange): Promise<unknown> =>
+    await cluster.time.within('a command', cluster.world.machines[node]!.life!.core!.client().admin[2].command(change))
+  const catenary = async (line: string): ReturnType<typeof runCommand> => await runCommand(cluster, line.split(' '))
+
+  /** Copies all records of a stream, and stops the pipeline. */
+  async function copy (source: Stream, target: Stream): Promise<void> {
+    const { end } = await source.tail()
+    const stop = new AbortController()
+    const onProgress = (upTo: unknown): void => Number(upTo) >= end ? stop.abort() : undefined
+    await source.pipe(target, { name: 'copy', onProgress, signal: stop.signal })
+  }
+
+  async function trimAll (stream: Stream): Promise<void> {
+    await stream.trim({ before: 'end' })
+    await stream.append({ key: 'bob', value: 'later' })
+  }
+
+  it("covers a deleted pipeline's results and their copies, after a change of master, for a key that can't see them", async () => {
+    const invoices = await create('invoices', { replication: 1 })
+    const mails = await create('mails')
+    await copy(orders, invoices)
+    await copy(invoices, mails)
+    await invoices.pipeline('copy').delete()
+    const officer = await cluster.connect()
+    await client.access.grant({ subject: officer.peerId, rights: ['admin'], streams: 'orders' })
+    const { master } = await mails.info()
+    const index = cluster.file.nodes.findIndex(({ peerId }) => peerId === master!.peerId)
+    const seen = await officer.openStream('orders')
+    await seen.eraseKey('ada', NOW)
+    cluster.killNode(index)
+    await cluster.sleep(15_000)
+    expect((await linesOf()).join()).to.contain(`waiting node-${index + 1}: its statement is missing`)
+    await cluster.startNode(index)
+
+    expect(reportLines(await seen.erasures.gone()).join()).to.contain('a hidden stream').and.not.match(/invoices|mails/)
+    expect(cluster.filesWith(SECRET)).to.deep.equal([])
+    expect(await linesOf()).to.deep.equal([
+      'erasures of orders: done',
+      ' done orders: 1 record, on 3 nodes',
+      ' done invoices: the results of the pipeline copy',
+      ' done mails: the results of the pipeline copy'
+    ])
+    expect((await mails.poll()).map(block => block.text())).to.deep.equal(['bob'])
+  })
+
+  it('waits for a result that is still being made', async () => {
+    const invoices = await create('invoices')
+    const stop = new AbortController()
+    const mapping = Promise.withResolvers<void>()
+    const piping = orders.pipe(invoices, {
+      name: 'slow',
+      signal: stop.signal,
+      map: async block => {
+        const value = block.text()
+        await mapping.promise
+        return { value }
+      }
+    })
+    await cluster.sleep(2_000)
+    await orders.eraseKey('ada', NOW)
+    await cluster.sleep(40_000)
+    expect(leftInCluster(await orders.erasures.report())).to.deep.equal(['invoices: two nodes have to find the copies'])
+    mapping.resolve()
+    await orders.erasures.gone()
+    expect(cluster.filesWith(SECRET)).to.deep.equal([])
+    stop.abort()
+    await piping
+  })
+
+  it('lets one node neither destroy a record nor hide a copy', async () => {
+    const invoices = await create('invoices')
+    await copy(orders, invoices)
+    const runs = encodeRuns([{ from: 1, to: 2 }])
+    const report = { target: invoices.id, since: 0, below: 0, end: 2, untraced: [], kept: [], keptEnd: 0 }
+    const request = { streamId: idToHash(invoices.id), runs, delayMs: 0, reference: '', lastHash: new Uint8Array(0) }
+    await submit(0, { copiesSearched: { ...report, found: runs } })
+    const confirmation = { erasureRequested: { ...request, copiesSince: 0 } }
+    expect(await failureOf(submit(0, confirmation))).to.be.instanceOf(InvalidArgumentError)
+    expect(await failureOf(client.admin[2].command(confirmation))).to.be.instanceOf(NotAllowedError)
+
+    const [{ height } = { height: 0 }] = await orders.eraseKey('ada', NOW)
+    await submit(0, { copiesSearched: { ...report, found: new Uint8Array(0), below: height + 1 } })
+    await orders.erasures.gone()
+    expect([cluster.filesWith(SECRET), (await invoices.poll()).map(block => block.text())]).to.deep.equal([[], ['bob']])
+  })
+
+  it('waits for each backup, keeps an earlier erasure done, and forgets a deleted backup', async () => {
+    await backup(client, folder)
+    await orders.eraseKey('ada', NOW)
+    expect((await erasedInCluster(orders)).state).to.equal('in progress')
+    await backup(client, folder)
+    expect([(await orders.erasures.gone()).state, await filesWith(folder, SECRET)]).to.deep.equal(['done', []])
+
+    await orders.eraseKey('bob', { delayMs: 0 })
+    const report = await orders.erasures.report()
+    expect((await orders.erasures.list()).map(one => erasureStateOf(one, report))).to.deep.equal([
+      'done',
+      'in progress'
+    ])
+    expect((await orders.erasures.report({ reference: 'T-9' })).state).to.equal('done')
+    expect(await failureOf((await cluster.connect()).cluster.forgetBackup(folder))).to.be.instanceOf(NotAllowedError)
+    expect((await catenary('backup forget backup')).code).to.equal(0)
+    await orders.erasures.gone()
+  })
+
+  it('deletes trimmed files, waits for older runs, and names the results of trimmed records', async () => {
+    const invoices = await create('invoices')
+    await copy(orders, invoices)
+    await backup(client, folder)
+    await trimAll(orders)
+    expect((await orders.eraseKey('ada', NOW)).map(({ blocks }) => blocks)).to.deep.equal([0])
+    await erasedInCluster(orders)
+    await backup(client, folder)
+    expect((await linesOf()).slice(2)).to.deep.equal([
+      " waiting the backup B: older runs have records that the search couldn't see. They expire, or a lower --keep deletes them",
+      ' your action invoices: it has results of records that are gone. Find them, and run catenary stream erase invoices with the same reference'
+    ])
+    await backup(client, folder, { keep: 1 })
+    expect((await catenary('stream erasures orders --wait')).code).to.equal(1)
+
+    await invoices.eraseKey('ada', NOW)
+    expect((await erasedInCluster(orders)).state).to.equal('in progress')
+    await backup(client, folder)
+    await orders.erasures.gone()
+    expect([cluster.filesWith(SECRET), await filesWith(folder, SECRET)]).to.deep.equal([[], []])
+  })
+
+  it("deletes a target's trimmed files, and lists copies that aren't erasable as kept", async () => {
+    const mails = await create('mails')
+    await copy(orders, mails)
+    await trimAll(mails)
+    const invoices = await create('invoices', { erasable: false })
+    await copy(orders, invoices)
+    await orders.eraseKey('ada', NOW)
+    const waited = await catenary('stream erasures orders --wait --statement t9.json')
+    const verified = await catenary(`verify-proof t9.json --stream ${orders.id}`)
+
+    expect([waited.code, verified.code]).to.deep.equal([2, 2])
+    expect(verified.stdout).to.contain("kept         invoices: its copies aren't erasable")
+    expect(cluster.filesWith(SECRET).filter(path => path.includes(mails.id))).to.deep.equal([])
+  })
+
+  it('names the backups of a removed stream, and asks for a repeat once the stream is back', async () => {
+    await backup(client, folder)
+    await orders.remove()
+    expect((await catenary('stream erase orders --record-key ada --now --reference T-9')).code).to.equal(0)
+    await backup(client, folder)
+    expect((await catenary('stream erasures orders')).stdout).to.contain('it is removed').and.contain('older runs')
+
+    await catenary('stream undelete orders')
+    orders = await client.openStream('orders')
+    expect(leftInCluster(await erasedInCluster(orders)).join()).to.contain('Repeat the erasure')
+    await orders.eraseKey('ada', NOW)
+    await erasedInCluster(orders)
+    await backup(client, folder)
+    await orders.erasures.gone()
+  })
+
+  it('knows its copiers, backups and former nodes after a restore', async () => {
+    await copy(orders, await create('invoices'))
+    folder = join(await mkdtemp(join(tmpdir(), 'catenary-report-')), 'backup')
+    try {
+      await backup(client, folder)
+      const former = cluster.file.nodes.map(({ peerId }) => peerId)
+      cluster = await cluster.replace(openStore(folder), { closed: true })
+      client = await cluster.operator()
+      await restore(client, folder)
+      orders = await client.openStream('orders')
+      await orders.eraseKey('ada', NOW)
+      await erasedInCluster(orders)
+      await backup(client, folder)
+      expect((await orders.erasures.report()).state).to.equal('your action')
+      for (const peerId of former) {
+        await client.cluster.forget(peerId)
+      }
+      await orders.erasures.gone()
+      expect([cluster.filesWith(SECRET), await filesWith(folder, SECRET)]).to.deep.equal([[], []])
+    } finally {
+      await rm(dirname(folder), { recursive: true })
+    }
+  })
+})

@@ -657,11 +657,11 @@ export class CoreStream<T = unknown, In = InputOf<T>> {
   }
 
   /**
-   * Requests that the data of these blocks is destroyed everywhere, including the copies that pipelines and dead letters
-   * have made of it. Until the erasure's delay (`delayMs`) is over, `erasures.cancel` withdraws the request. After the
-   * delay, no node serves the data, and `erasures.gone` waits until no place that the cluster knows has it. Position,
-   * time, length and hashes of the blocks remain, so the chain and existing proofs stay valid. It returns one erasure
-   * for each partition that has any of the blocks. If it fails for some partitions, repeat the call.
+   * Requests that the data of these blocks is destroyed everywhere, including the copies that pipelines and dead
+   * letters have made of it. Until the erasure's delay (`delayMs`) is over, `erasures.cancel` withdraws the request.
+   * After the delay, no node serves the data, and `erasures.gone` waits until no place that the cluster knows has it.
+   * Position, time, length and hashes of the blocks remain, so the chain and existing proofs stay valid. It returns one
+   * erasure for each partition that has any of the blocks. If it fails for some partitions, repeat the call.
    *
    * @throws {NotErasableError} if a block doesn't exist, or was written while the stream wasn't erasable. Nothing is
    * requested then

@@ -83,7 +83,9 @@ export class CopyGraph {
     return below > recoveredAt ? below : 0
   }
 
-  /** Returns the copiers for whose copies a partition has to be searched. The results of transactions can't be found. */
+  /**
+   * Returns the copiers for whose copies a partition has to be searched. The results of transactions can't be found.
+   */
   open (stream: StreamId): OpenCopier[] {
     const searchedBelow = this.searchedBelow(stream)
 

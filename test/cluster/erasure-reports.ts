@@ -1,7 +1,11 @@
 /** What tests ask of the report of an erasure. */
+import { systemClock } from '../../src/base/clock.js'
 import { describePlace } from '../../src/chain/index.js'
 import { eventually } from './eventually.js'
 import type { ErasureReport, Stream } from '../../src/api/surface.js'
+
+/** Each report has every node sign a statement. */
+const ASK_EVERY_MS = 1_000
 
 /** Returns the unfinished lines of a report, without those about backups and former nodes. */
 export function leftInCluster ({ places }: ErasureReport): string[] {
@@ -16,6 +20,9 @@ export async function erasedInCluster (stream: Stream, limitMs = 150_000): Promi
   return await eventually('the nodes have erased the data', async () => {
     const report = await stream.erasures.report().catch(() => undefined)
     const isWaiting = report?.places.some(({ state, kind }) => state === 'waiting' && kind !== 'backup') ?? true
+    if (isWaiting) {
+      await systemClock.delay(ASK_EVERY_MS)
+    }
     return !isWaiting && report
   }, limitMs)
 }

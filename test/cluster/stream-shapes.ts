@@ -7,6 +7,7 @@ import { backup, restore } from '../../src/features/backup/index.js'
 import { dataFiles } from './data-files.js'
 import { eventually } from './eventually.js'
 import { onlyGiven } from '../../src/base/undefined-options.js'
+import { erasedInCluster } from './erasure-reports.js'
 import type { Client, Stream, StreamSettings } from '../../src/api/surface.js'
 import type { LocalCluster } from './local-cluster.js'
 
@@ -87,7 +88,7 @@ export class Model {
   async erase (...indexes: number[]): Promise<void> {
     const erased = indexes.map(index => this.records.at(index)!)
     await this.stream.erase(erased.map(({ token }) => token), { delayMs: 0 })
-    await this.stream.erasures.gone()
+    await erasedInCluster(this.stream)
     this.records = this.records.filter(record => !erased.includes(record))
   }
 

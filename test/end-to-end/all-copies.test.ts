@@ -15,6 +15,7 @@ import { largeBuffersWith } from '../cluster/held-memory.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
 import { runCommand } from '../cluster/run-command.js'
 import { brokersAt, TransactionalClient } from '../features/kafka/transactional-client.js'
+import { erasedInCluster } from '../cluster/erasure-reports.js'
 import type { Client, Group, Stream } from '../../src/api/surface.js'
 
 const MARKER = 'ada@example.org'
@@ -326,7 +327,7 @@ describe('erasing a record', () => {
     await Promise.all(
       ['orders', 'chat', 'parcels', 'users', 'hooks', 'letters', 'invoices', 'orders.dead'].map(
         async name => {
-          await catenary(`stream erasures ${name} --wait`)
+          await erasedInCluster(await client.openStream(name))
         }
       )
     )
@@ -376,7 +377,7 @@ describe('erasing a record', () => {
     expect([packs.length, frame.count, await kinds(seedOf(frame))]).to.deep.equal([5, 3, await kinds(secret)])
 
     await stream.erase([results[1]!], { delayMs: 0 })
-    await catenary('stream erasures visits --wait')
+    await erasedInCluster(stream)
     await catenary('backup backup')
 
     expect([await filesWith(cluster.dir, secret), await filesWith(cluster.dir, seedOf(frame))]).to.deep.equal([[], []])

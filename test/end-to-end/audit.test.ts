@@ -10,6 +10,7 @@ import { restoredCluster } from '../cluster/restored-cluster.js'
 import { runCommand, Sink } from '../cluster/run-command.js'
 import { VirtualCluster } from '../cluster/virtual-cluster.js'
 import { pythonWith } from '../python.js'
+import { erasedInCluster } from '../cluster/erasure-reports.js'
 import type { AppendResult, Client, Stream, StreamSettings } from '../../src/api/surface.js'
 import type { Recovery } from '../../src/chain/index.js'
 
@@ -113,7 +114,7 @@ describe('the audit of a range', () => {
     const stream = await create('erased')
     const all = await append(stream, 0, 20)
     await stream.erase([all[3]!.token, all[19]!.token], { delayMs: 0 })
-    await stream.erasures.gone()
+    await erasedInCluster(stream)
     const file = await catenary('prove erased --from start')
     const { token, height } = all[19]!
 
@@ -300,7 +301,7 @@ describe('the audit of a range', () => {
     const stream = await create('archived')
     const all = await append(stream, 0, 30)
     await stream.erase([all[2]!.token], { delayMs: 0 })
-    await stream.erasures.gone()
+    await erasedInCluster(stream)
     await catenary('archive enable --keep-local 0s')
     await client.cluster.archive.flush()
     await eventually(

@@ -13,7 +13,7 @@ describe('the search for copies', function () {
     let searchedBytes = 0
     const searched = { add: (bytes = 1) => void (searchedBytes += bytes) }
     const counter: typeof NO_METER.counter = (name, ...more) =>
-      name === 'catenary_erasures_searched_bytes_total' ? searched as never : NO_METER.counter(name, ...more)
+      name === 'catenary_erasures_searched_bytes_total' ? searched : NO_METER.counter(name, ...more)
     const cluster = await VirtualCluster.start(1, { meter: () => ({ ...NO_METER, counter }) })
     try {
       const client = await cluster.operator()

@@ -84,7 +84,8 @@ describe('native calls with the users and ACLs of the comparison with Kafka', ()
       : guardOf({ access } as GuardOptions)
     const request = {
       stream: STREAM,
-      source: STREAM, target: STREAM,
+      source: STREAM,
+      target: STREAM,
       id: user.own,
       settings: { name: user.own },
       change: {},

@@ -112,8 +112,8 @@ describe('the commands, for a stream with partitions', () => {
     await writeFile(join(cluster.dir, 'proof.json'), await catenary(`prove visits ${tokens[4]}`))
     const { stream: id } = JSON.parse(await catenary('stream info visits --json')) as { stream: string }
     expect(await catenary(`verify-proof proof.json --stream ${id}`)).to.contain('is valid: 1 block of visits/2')
-    expect((await run(`stream erase visits ${tokens[0]} ${tokens[1]}`)).stderr.match(/1 block of \S+/g))
-      .to.deep.equal(['1 block of visits/1', '1 block of visits/2'])
+    expect((await run(`stream erase visits ${tokens[0]} ${tokens[1]}`)).stderr.match(/1 record of \S+/g))
+      .to.deep.equal(['1 record of visits/1', '1 record of visits/2'])
 
     await catenary('stream alter visits --retention 3d')
     expect(await catenary('stream alter visits/2')).to.match(/retention +3d/)

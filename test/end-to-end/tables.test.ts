@@ -489,7 +489,7 @@ describe('keys', () => {
       await stream.alter({ erasable: false })
       await table.put('alan', '4')
       expect(await failureOf(stream.eraseKey('alan'))).to.be.instanceOf(NotErasableError)
-      expect(await stream.eraseKey('grace')).to.deep.equal([])
+      expect((await stream.eraseKey('grace')).map(({ blocks }) => blocks)).to.deep.equal([0])
 
       expect((await stream.eraseKey('ada', { delayMs: 0 })).map(({ blocks }) => blocks)).to.deep.equal([2])
       expect(await table.keys()).to.deep.equal(['alan'])

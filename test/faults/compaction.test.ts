@@ -30,6 +30,7 @@ import { rejection } from '../client/support.js'
 import { freePorts } from '../../src/node/start/free-ports.js'
 import { verifySignature } from '../../src/transport/signatures.js'
 import { holdCompaction } from '../../src/features/tables/client/compaction.js'
+import { erasedInCluster } from '../cluster/erasure-reports.js'
 import type { Client, CompactOptions, ReadOptions, Stream, StreamBlock } from '../../src/api/surface.js'
 
 const SMALL = { segmentBytes: 64 * 1024 }
@@ -353,7 +354,7 @@ describe('a compacted stream', () => {
     const [newest] = await write(stream, 'ada=newest-secret', 'eve=1')
     expect(cluster.filesWith('superseded-secret')).not.to.deep.equal([])
     await stream.erase([newest!], { delayMs: 0 })
-    await stream.erasures.gone()
+    await erasedInCluster(stream)
     expect(cluster.filesWith('-secret')).to.deep.equal([])
     expect(await texts(stream)).to.deep.equal(['bob=1', 'eve=1'])
     expect((await stream.compact()).records).to.equal(2)

@@ -24,6 +24,7 @@ import { eventually } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
 import { runCommand } from '../cluster/run-command.js'
 import { pythonWith } from '../python.js'
+import { erasedInCluster } from '../cluster/erasure-reports.js'
 import type { Client, Stream } from '../../src/api/surface.js'
 import type { Certificate, Proof } from '../../src/chain/index.js'
 
@@ -391,7 +392,7 @@ describe('a dishonest company', () => {
     it('erases an event without a reason', async () => {
       const stream = await client.openStream('erased')
       await stream.erase([3], { delayMs: 0 })
-      await stream.erasures.gone()
+      await erasedInCluster(stream)
 
       await expectAudit('erased', await whole('erased'), marked)
       await expectVerify('erased', [0, /the data of 1 block was erased/])

@@ -16,6 +16,7 @@ import { loginFiles } from '../features/kafka/credentials.js'
 import { lacks, needs } from '../needs.js'
 import { pythonWith } from '../python.js'
 import { Postgres } from './postgres.js'
+import { erasedInCluster } from '../cluster/erasure-reports.js'
 import type { ChildProcess } from 'node:child_process'
 import type { Client, Stream } from '../../src/api/surface.js'
 
@@ -169,7 +170,7 @@ describe('the relay of an outbox', () => {
       await relayAll(servers, '--config', config)
       await postgres.query("DELETE FROM audit_outbox WHERE customer = 'c7'")
       await stream.eraseKey('c7', { delayMs: 0, tombstone: false })
-      await stream.erasures.gone()
+      await erasedInCluster(stream)
       await backup(client, directory)
       await record(1_000)
       await relayAll(servers, '--config', config)

@@ -80,7 +80,9 @@ export function stateOfPlaces (places: ReadonlyArray<Pick<StatedPlace, 'state'>>
   return states.has('kept') ? 'kept' : 'done'
 }
 
-/** Returns true if a place is about an erasure, which is given by the heights of its request and of its becoming due. */
+/**
+ * Returns true if a place is about an erasure, which is given by the heights of its request and of its becoming due.
+ */
 export function concerns (
   { since, only }: Pick<StatedPlace, 'since' | 'only'>,
   { height, due = -1 }: { readonly height: Height, readonly due?: Height | undefined }

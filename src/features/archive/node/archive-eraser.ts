@@ -220,7 +220,9 @@ export class ArchiveEraser extends KeyedJob<StreamId> {
     if (check == null) {
       return 'done'
     }
-    const wasStuck = check.isStuck === true
+    // A node that waits for another one has to find cut-off objects too. Its report would otherwise name no remedy.
+    const hasWaited = check.left.length > 0 && this.#runtime.clock.nowMs() - check.progressMs > WAIT_MAX_MS
+    const wasStuck = check.isStuck === true || hasWaited
     check.isStuck = false
     await this.#objects.uploadsEnded(stream)
     await this.#claim.confirm(signal)

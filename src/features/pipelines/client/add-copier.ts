@@ -6,8 +6,8 @@ import type { PeerAddresses } from '../../../protocols/directory/service.js'
 import type { AddCopierRequest } from '../protocol/copies.pb.js'
 
 /**
- * Records in the catalog that a target gets copies of a source, so that the nodes pass the source's erasures on. Call it
- * before the first record is read. Returns false if the source belongs to another cluster.
+ * Records in the catalog that a target gets copies of a source, so that the nodes pass the source's erasures on. Call
+ * it before the first record is read. Returns false if the source belongs to another cluster.
  *
  * @throws {NotAllowedError} unless the target's client may read the source, and append to the target
  */

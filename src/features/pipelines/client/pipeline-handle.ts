@@ -46,8 +46,8 @@ export interface PipelineReport {
   readonly runs: number
   /**
    * For a source in another cluster: the number of its due erasures that the pipeline hasn't requested in the target
-   * yet. If it stays above 0, the pipeline probably lacks the permission `erase` on the target. Within one cluster it is
-   * always 0, because the nodes pass erasures on.
+   * yet. If it stays above 0, the pipeline probably lacks the permission `erase` on the target. Within one cluster it
+   * is always 0, because the nodes pass erasures on.
    */
   readonly openErasures: number
   /** the time of the last checkpoint, in microseconds since 1970 */

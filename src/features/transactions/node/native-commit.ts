@@ -137,8 +137,8 @@ async function decide (call: Call, options: NativeCommitOptions): Promise<void> 
 }
 
 /**
- * Records in the catalog that a group's transactions write to these streams. An erasure in the group's source can't find
- * such results, because a transaction may mix the records of many people. So its report names the streams.
+ * Records in the catalog that a group's transactions write to these streams. An erasure in the group's source can't
+ * find such results, because a transaction may mix the records of many people. So its report names the streams.
  */
 async function recordTargets (
   group: StreamId,

@@ -222,7 +222,7 @@ tests:
   - name: CatenaryCatalogLimitNear fires
     interval: 1m
     input_series:
-      - series: 'catenary_catalog_usage_ratio{instance="a:9464",limit="erased_heights"}'
+      - series: 'catenary_catalog_usage_ratio{instance="a:9464",limit="pending_heights"}'
         values: '0.81x30'
       - series: 'catenary_catalog_usage_ratio{instance="a:9464",limit="streams"}'
         values: '0.79x30'
@@ -230,7 +230,7 @@ tests:
       - eval_time: 25m
         alertname: CatenaryCatalogLimitNear
         exp_alerts:
-          - { exp_labels: { instance: "a:9464", limit: erased_heights, severity: warning }, exp_annotations: { summary: "The catalog has used over 80 % of its limit for erased_heights", runbook: "docs/operations/runbooks.md#catenarycataloglimitnear" } }
+          - { exp_labels: { instance: "a:9464", limit: pending_heights, severity: warning }, exp_annotations: { summary: "The catalog has used over 80 % of its limit for pending_heights", runbook: "docs/operations/runbooks.md#catenarycataloglimitnear" } }
   - name: CatenaryCompactionLate fires
     interval: 1m
     input_series:

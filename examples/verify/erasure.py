@@ -51,7 +51,10 @@ def _statements(fields, expected, recoveries):
             _check_majority(whole.last, signatures, b"catenary/partition/1" + chain.stream)
         else:
             _check(_has_majority(whole.last, chain.signers), "the stream's shards haven't confirmed the partition")
-    digest = _sha(json.dumps([_row(each) for each in fields["erasures"]], separators=(",", ":")).encode())
+    _check("earlierErasures" not in fields, "it is one of an archive's files, and doesn't list the earlier erasures")
+    digest = bytes(32)
+    for each in fields["erasures"]:
+        digest = _sha(digest, json.dumps(_row(each), separators=(",", ":")).encode())
     statements = []
     for entry in fields["statements"]:
         signed = _Message(b64decode(entry["statement"], validate=True))

@@ -2,10 +2,11 @@ import { expect } from 'chai'
 import fc from 'fast-check'
 import { BusyError } from '../../src/base/errors.js'
 import { ALL_HEIGHTS, joined, without } from '../../src/chain/heights.js'
+import { decodeRuns, encodeRuns } from '../../src/chain/run-codec.js'
 import { ErasedHeights, PAGE_HEIGHTS } from '../../src/cluster/state/erased-heights.js'
 import { MapValues } from '../fuzz/map-values.js'
 import type { Run } from '../../src/chain/heights.js'
-import type { ErasedSummary } from '../../src/cluster/state/erased-heights.js'
+import type { DueErasure, ErasedSummary } from '../../src/cluster/state/erased-heights.js'
 
 const STREAM = 'orders'
 
@@ -26,15 +27,22 @@ describe('the erased heights of a cluster', () => {
     erasures = []
     await restart()
   }
+  const requestAt = (due: number): DueErasure => (
+    { height: due, due, runs: encodeRuns(erasures[due]!), by: 'ada', reference: '', requestedAt: 1, dueAt: 1 }
+  )
   const erase = (...runs: Run[]): void => {
     const lastDue = erasures.push(runs) - 1
     const end = Math.max(summaries.get(STREAM)?.end ?? 0, runs.at(-1)!.to)
-    summaries.set(STREAM, { lastDue, end, digest: new Uint8Array(0) })
-    heights.add(STREAM, runs, lastDue)
+    summaries.set(STREAM, { count: erasures.length, lastDue, end, digest: new Uint8Array(0) })
+    heights.add(STREAM, requestAt(lastDue))
   }
   const replay = (): ErasedHeights => {
-    const replayed = new ErasedHeights(summaries)
-    erasures.forEach((runs, due) => replayed.add(STREAM, runs, due))
+    const own = new Map<string, ErasedSummary>()
+    const replayed = new ErasedHeights(own)
+    for (const due of erasures.keys()) {
+      own.set(STREAM, { ...summaries.get(STREAM)!, count: due + 1 })
+      replayed.add(STREAM, requestAt(due))
+    }
     return replayed
   }
   const sortedAndJoined = (runs: readonly Run[]): Run[] => joined([...runs].sort((a, b) => a.from - b.from))
@@ -64,6 +72,11 @@ describe('the erased heights of a cluster', () => {
         }
         const all = sortedAndJoined(erasures.slice(since).flat())
         expect(heights.runsIn(STREAM, range, since)).to.deep.equal(without(all, without(all, [range])))
+        const overlaps = (run: Run): boolean => run.from < range.to && range.from < run.to
+        const first = erasures.findIndex((runs, due) => due >= since && runs.some(overlaps))
+        expect(heights.firstDue(STREAM, range, since)).to.equal(first === -1 ? Infinity : first)
+        expect(heights.countBelow(STREAM, since)).to.equal(Math.min(since, erasures.length))
+        expect(decodeRuns(heights.request(STREAM, 0).runs)).to.deep.equal(erasures[0])
       }
     }))
   })
@@ -78,10 +91,12 @@ describe('the erased heights of a cluster', () => {
     expect(() => heights.runsIn(STREAM, { from: 0, to: 9 })).to.throw(BusyError)
     expect(heights.runsIn(STREAM, { from: 2, to: 9 })).to.deep.equal([{ from: 5, to: 6 }])
     expect(heights.runsIn(STREAM, ALL_HEIGHTS, 1)).to.deep.equal([{ from: 5, to: 6 }])
+    expect(() => heights.request(STREAM, 0)).to.throw(BusyError)
     heights.refill(STREAM, replayed, 1)
     await heights.save()
     await restart()
     expect(heights.runsIn(STREAM, ALL_HEIGHTS)).to.deep.equal(erasures.flat())
+    expect([0, 1].map(index => heights.request(STREAM, index).due)).to.deep.equal([0, 1])
   })
 
   it('notice a page that is lost or outdated, and never save over it', async () => {

@@ -171,7 +171,6 @@ export class ManyErasures {
     const file = encodeErasureFile([await people.erasures.evidence(await people.erasures.report())])
     const [proven] = await verifyErasureFile(file, verifySignature, { stream: people.id })
     expect(proven!.erasures.flatMap(({ ranges }) => ranges)).to.have.length(heights.length)
-    expect(proven!.erasures.length).to.be.below(heights.length)
     const state = await this.#long(
       currentCatalog(this.#client, this.#cluster.file.cluster, new AbortController().signal)
     )

@@ -3,7 +3,7 @@ import { resolve } from 'node:path'
 import { DirectoryStore } from '../../src/features/archive/store/directory-store.js'
 import type { ObjectStore } from '../../src/features/archive/store/object-store.js'
 
-const METHODS = ['put', 'get', 'list', 'remove'] as const
+const METHODS = ['put', 'get', 'list', 'remove', 'lockOf'] as const
 const mounted = new Map<string, ObjectStore>()
 
 type Method = (this: ObjectStore, ...args: unknown[]) => unknown

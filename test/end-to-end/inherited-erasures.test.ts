@@ -22,7 +22,7 @@ describe('a node that starts from a snapshot of the catalog', () => {
       await remove(cluster.node(1).peerId)
 
       expect([...machine.disk.values.keys()].filter(key => key.startsWith('erased')))
-        .to.have.members([`erased-index/${people.id}`, `erased/${people.id}/0`])
+        .to.have.members([`erased-index/${people.id}`, `erased/${people.id}/0`, `erased-request/${people.id}/0`])
       expect((await people.verify()).erased).to.equal(1)
     } finally {
       await cluster.stop()

@@ -55,7 +55,6 @@ describe('a summary of key indexes', () => {
     const erasing = storage.erase(segment, [{ from: 38, to: 39 }]).finally(() => {
       isErasing = false
     })
-    // oxlint-disable-next-line no-unmodified-loop-condition -- the erasure ends the loop
     while (isErasing) {
       expect(await storage.searchSummary(summary, [7])).to.be.a('function')
       expect(await storage.searchKeys(segment, TAG, [7])).to.be.a('function')

@@ -43,6 +43,21 @@ export interface PlaceEntry extends Pick<StatedPlace, 'kind' | 'state'> {
 /** In the `detail` of an entry, this is replaced by the name of the whole stream that has the data. */
 export const THE_STREAM = '<stream>'
 
+/**
+ * Describes the versions with erased data that a bucket keeps.
+ *
+ * @param lockedUntil - when their last lock ends; undefined if the bucket refuses the deletion for another reason
+ */
+export function describeRetained (lockedUntil: Timestamp | undefined): Pick<PlaceEntry, 'state' | 'detail' | 'until'> {
+  if (lockedUntil != null) {
+    return { state: 'kept', detail: "the bucket's object lock retains the data", until: lockedUntil }
+  }
+  const detail = 'the bucket refuses to delete earlier versions. Unless a lifecycle rule will expire them, an ' +
+    'operator has to add such a rule, or allow s3:DeleteObjectVersion and remove any legal hold'
+
+  return { state: 'action', detail }
+}
+
 /** Returns the entry for data that this node destroys without anyone's help. */
 export function waitingFor (
   stream: StreamId | undefined,

@@ -36,7 +36,9 @@ export interface ErasureEvidence {
   readonly seals: readonly CertifiedSeal[]
   /** only for a partition after the first */
   readonly link?: PartitionLink
-  /** those that are due, in the order of their requests */
+  /** only in an archive's files: the running hash of the erasures before the listed ones, which other files have */
+  readonly earlierDigest?: Uint8Array | undefined
+  /** those that are due, in the order in which they became due */
   readonly erasures: readonly StatedErasure[]
   readonly statements: ReadonlyArray<ErasureStatement & { readonly signed: Uint8Array }>
 }
@@ -51,6 +53,8 @@ export interface ProvenErasures {
   /** false if the signers don't include a majority of its newest segment's shards: then they could be anyone */
   readonly isSignedByShards: boolean
   readonly erasures: readonly StatedErasure[]
+  /** true if the statements also cover earlier erasures, which the file doesn't list */
+  readonly hasEarlier: boolean
   readonly statements: readonly ErasureStatement[]
   /** what the statements say together. The data is only gone if its `state` is `done` */
   readonly report: JoinedReport
@@ -107,9 +111,9 @@ export async function readErasureFile (bytes: Uint8Array, verify: VerifySignatur
   }
 
   const { reference } = streams[0]!.statements[0]!
-  for (const { genesisBytes, erasures, statements } of streams) {
+  for (const { genesisBytes, earlierDigest, erasures, statements } of streams) {
     const { stream } = identityOf({ genesisBytes, statements })
-    const digest = digestOfErasures(erasures)
+    const digest = digestOfErasures(erasures, earlierDigest)
     const other = statements.find(each =>
       each.stream !== stream || each.reference !== reference || !bytesEqual(each.erasuresDigest, digest)
     )
@@ -127,11 +131,12 @@ function hasOneOfEach (statements: readonly ErasureStatement[]): boolean {
 
 /** Verifies the chain of one stream's evidence. */
 async function verifyErasures (
-  { genesisBytes, seals, link, erasures, statements }: ErasureEvidence,
+  { genesisBytes, seals, link, earlierDigest, erasures, statements }: ErasureEvidence,
   verify: VerifySignature,
   { stream: expected, recoveries: accepted }: VerifyProofOptions
 ): Promise<ProvenErasures> {
-  const stated = { ...identityOf({ genesisBytes, statements }), erasures, statements, report: reportOf(statements) }
+  const listed = { erasures, hasEarlier: earlierDigest != null }
+  const stated = { ...identityOf({ genesisBytes, statements }), ...listed, statements, report: reportOf(statements) }
   if (genesisBytes.length === 0) {
     return { ...stated, isStreamConfirmed: stated.stream === expected, isSignedByShards: false }
   }
@@ -165,11 +170,12 @@ function fileOf (streams: readonly ErasureEvidence[]): object {
     type: TYPE,
     version: VERSION,
     report: reportLines(reportOf(streams.flatMap(({ statements }) => statements))),
-    streams: streams.map(({ genesisBytes, seals, link, erasures, statements }) => {
+    streams: streams.map(({ genesisBytes, seals, link, earlierDigest, erasures, statements }) => {
       const { stream, name } = identityOf({ genesisBytes, statements })
       return {
         name,
         stream,
+        earlierErasures: earlierDigest && toBase64(earlierDigest),
         erasures: erasures.map(({ height, reference, by, requestedAt, ranges }) => ({
           erasure: height,
           reference,
@@ -195,6 +201,7 @@ async function evidenceOf (fields: Fields, verify: VerifySignature): Promise<Era
     genesisBytes: fields.bytes('genesis'),
     seals: sealsOf(fields, fields.id('stream')),
     ...linkIn(fields),
+    earlierDigest: fields.has('earlierErasures') ? fields.bytes('earlierErasures') : undefined,
     erasures: fields.list('erasures').map(erasure => ({
       height: erasure.integer('erasure'),
       reference: erasure.text('reference'),

@@ -6,7 +6,7 @@ import { InvalidCertificateError } from '../../base/errors.js'
 import { concat, fromText } from '../bytes.js'
 import { decoded } from '../seals/decoding.js'
 import { ErasureStatement as PbStatement, SignedErasureStatement as PbSigned } from '../pb/catalog.pb.js'
-import { sha256 } from '../platform/sha256.js'
+import { HASH_BYTES, sha256 } from '../platform/sha256.js'
 import type { HeightRange } from '../frames/erased-form.js'
 import type { Height, Timestamp } from '../numbers.js'
 import type { Signer, VerifySignature } from '../seals/certificate.js'
@@ -28,17 +28,23 @@ export interface StatedErasure {
   readonly ranges: readonly HeightRange[]
 }
 
-/** Returns the hash that identifies a list of erasures (`docs/reference/formats.md`). */
-export function digestOfErasures (erasures: readonly StatedErasure[]): Uint8Array {
-  const rows = erasures.map(({ height, reference, by, requestedAt, ranges }) => [
-    height,
-    reference,
-    by,
-    Math.floor(requestedAt / 1000),
-    ranges.map(({ from, to }) => [from, to])
-  ])
+/** the running hash before the first erasure */
+const NO_ERASURES: Uint8Array = new Uint8Array(HASH_BYTES)
 
-  return sha256(fromText(JSON.stringify(rows)))
+/**
+ * Returns the running hash that identifies a list of erasures (`docs/reference/formats.md`).
+ *
+ * @param erasures - in the order in which they became due
+ * @param earlier - the result for the erasures before these
+ */
+export function digestOfErasures (erasures: readonly StatedErasure[], earlier = NO_ERASURES): Uint8Array {
+  let digest = earlier
+  for (const { height, reference, by, requestedAt, ranges } of erasures) {
+    const row = [height, reference, by, Math.floor(requestedAt / 1000), ranges.map(({ from, to }) => [from, to])]
+    digest = sha256(concat([digest, fromText(JSON.stringify(row))]))
+  }
+
+  return digest
 }
 
 export async function signErasureStatement (

@@ -5,7 +5,6 @@ import { verifySignature } from '../../transport/signatures.js'
 import { exitUnlessDone } from '../output/erasure-outcome.js'
 import { formatCount, formatTime } from '../syntax/sizes.js'
 import { onlyGiven } from '../../base/undefined-options.js'
-import { isMerged } from '../../protocols/admin/merged-erasure.js'
 import type { ProvenErasures, VerifyProofOptions } from '../../chain/index.js'
 import type { Output } from '../output/terminal.js'
 
@@ -61,14 +60,12 @@ export async function checkErasureFile (
   exitUnlessDone(report)
 }
 
-function linesOf ({ stream, name, erasures, statements }: ProvenErasures): string[] {
+function linesOf ({ stream, name, hasEarlier, erasures, statements }: ProvenErasures): string[] {
   return [
     `stream    ${name}, ${stream}`,
+    ...hasEarlier ? ["erasures  there are earlier ones, which this file doesn't list"] : [],
     ...erasures.map(({ height, reference, ranges, by, requestedAt }) => {
       const blocks = formatCount(countOf(ranges), 'record')
-      if (isMerged({ height })) {
-        return `erasures  ${reference}: ${blocks}, requested from ${formatTime(requestedAt)} on`
-      }
       return `erasure   ${height}${reference === '' ? '' : ` (${reference})`}: ${blocks}, requested at ${
         formatTime(requestedAt)
       } by ${by}`

@@ -11,7 +11,7 @@ import {
   reportOf
 } from '../../chain/index.js'
 import { isMerged } from '../../protocols/admin/merged-erasure.js'
-import { allErasures, erasuresAt } from '../read/erasure-pages.js'
+import { allDueErasures, allErasures, erasuresAt } from '../read/erasure-pages.js'
 import { askAnyNode } from '../ask-any-node.js'
 import { NodeReports } from './node-reports.js'
 import type { OptionTable } from '../../base/options.js'
@@ -75,23 +75,22 @@ export class ErasureReports {
     this.#reports = new NodeReports(context)
   }
 
-  /** Lists all erasures in the order of their requests, including canceled ones. */
+  /**
+   * Lists all erasures in the order of their requests. A canceled one is listed until the cluster has had at least
+   * 8,192 later requests.
+   */
   async list (options: CallOptions = {}): Promise<Erasure[]> {
     const { signal } = LIST_OPTIONS.of(options)
-    const recent = await this.summary(signal)
-    if (!recent.some(isMerged)) {
-      return recent
-    }
-    const older = await allErasures(async after => await this.#page(after, signal, { merged: true }), Infinity)
-    // Requests that were merged between the two lists are in both.
-    const byHeight = new Map([...recent, ...older].map(erasure => [erasure.height, erasure]))
+    const recent = (await this.summary(signal)).filter(erasure => !isMerged(erasure))
+    // A request that became due between the two lists is in both.
+    const byHeight = new Map([...recent, ...await this.#dueSince(0, signal)].map(one => [one.height, one]))
 
-    return [...byHeight.values()].filter(erasure => !isMerged(erasure)).sort((a, b) => a.height - b.height)
+    return [...byHeight.values()].sort((a, b) => a.height - b.height)
   }
 
   /**
-   * Like `list`, but the older requests are one entry with all their heights, which comes last. The nodes needn't read
-   * the catalog's blocks for it. @internal
+   * Like `list`, but its size doesn't grow with the stream's age. Only pending erasures have their ranges, and the
+   * older requests are one entry, which comes last. @internal
    */
   async summary (signal: AbortSignal | undefined): Promise<Erasure[]> {
     return await allErasures(async after => await this.#page(after, signal))
@@ -137,8 +136,10 @@ export class ErasureReports {
   async evidence (report: ErasureReport, { signal }: CallOptions = {}): Promise<ErasureEvidence> {
     const statements = report.statements.filter(({ stream }) => stream === this.#context.stream)
     const asOf = Math.min(...statements.map(({ asOf }) => asOf))
-    const erasures = (await this.summary(signal))
-      .filter(({ due, reference }) => due != null && due < asOf && reference === (report.reference ?? reference))
+    const covered = report.reference == null
+      ? await this.#dueSince(0, signal)
+      : await this.#dueWith(report.reference, signal)
+    const erasures = covered.filter(({ due }) => due! < asOf)
     const digest = digestOfErasures(erasures)
     if (statements.length === 0 || !statements.every(({ erasuresDigest }) => bytesEqual(erasuresDigest, digest))) {
       throw new BusyError('The nodes have not stated the same erasures. Ask them for a new report')
@@ -150,8 +151,25 @@ export class ErasureReports {
   /** Returns the request at a height in the catalog. */
   async requestAt (height: Height, signal: AbortSignal | undefined): Promise<Erasure> {
     const [erasure] = await this.#page(height - 1, signal)
+    if (erasure?.due == null) {
+      return erasure!
+    }
 
-    return erasure!
+    return (await this.#dueSince(erasure.due, signal)).find(due => due.height === height) ?? erasure
+  }
+
+  async #dueSince (since: Height, signal: AbortSignal | undefined): Promise<Erasure[]> {
+    return await allDueErasures(since, async due => await this.#page(0, signal, { due }))
+  }
+
+  /** Returns those of the recent due erasures that have a reference, with their ranges. */
+  async #dueWith (reference: string, signal: AbortSignal | undefined): Promise<Erasure[]> {
+    const wanted = (await this.summary(signal))
+      .filter(erasure => erasure.due != null && erasure.reference === reference && !isMerged(erasure))
+    const heights = new Set(wanted.map(({ height }) => height))
+    const since = wanted.reduce((first, { due }) => Math.min(first, due!), Infinity)
+
+    return wanted.length === 0 ? [] : (await this.#dueSince(since, signal)).filter(({ height }) => heights.has(height))
   }
 
   /** Asks all nodes for their statements. Those of nodes that don't know the newest erasure yet are left out. */
@@ -214,7 +232,7 @@ export class ErasureReports {
   async #page (
     after: Height,
     signal: AbortSignal | undefined,
-    selection: Pick<ListErasuresRequest, 'merged'> = {}
+    selection: Pick<ListErasuresRequest, 'due'> = {}
   ): Promise<readonly Erasure[]> {
     const { connector, stream } = this.#context
 

@@ -62,11 +62,11 @@ export class ErasureCheck {
     const confirms = (list: readonly Erasure[]): boolean => without(erased, dueHeightsIn(list)).length === 0
     const quick = await erasureVotes(this.#context, signal, { heights, confirms })
     // The quick request doesn't make a shard catch up with the catalog, so the shard may not know of an erasure that
-    // the sending node has applied. If too few shards confirm the erasure, ask for complete lists, for which each shard
-    // catches up first.
+    // the sending node has applied. If too few shards confirm the erasure, ask again, and let each shard
+    // catch up first.
     const { lists, needed, silent } = quick.lists.filter(confirms).length >= quick.needed
       ? quick
-      : await erasureVotes(this.#context, signal, { confirms })
+      : await erasureVotes(this.#context, signal, { heights, fresh: true, confirms })
     const confirming = lists.filter(confirms).map(dueHeightsIn)
     if (confirming.length >= needed) {
       // Remember only the heights that all confirming nodes list, because any single node may have added false ones.

@@ -5,7 +5,7 @@ import { majority } from '../../chain/index.js'
 import { joined } from '../../chain/heights.js'
 import { ERASURES_MAX } from '../../protocols/admin/service.js'
 import type { Height, HeightRange } from '../../chain/index.js'
-import type { Erasure } from '../../protocols/admin/service.js'
+import type { DueErasures, Erasure, ListErasuresRequest } from '../../protocols/admin/service.js'
 import type { ReaderContext } from './read-plan.js'
 
 /** more requests than a catalog's state can have: the pending ones, as many that became due together, and older ones */
@@ -31,6 +31,10 @@ interface ListOptions {
    * Only asks which heights in this range are erased. Nodes then answer without first catching up with the catalog.
    */
   readonly heights?: HeightRange | undefined
+  /** lets the nodes catch up with the catalog although `heights` is set */
+  readonly fresh?: boolean | undefined
+  /** asks for the erasures that became due from this height in the catalog on, with their ranges */
+  readonly dueSince?: Height | undefined
   /** returns true if the lists so far are enough, so that the remaining nodes aren't waited for */
   readonly isEnough?: (lists: ReadonlyArray<readonly Erasure[]>) => boolean
 }
@@ -44,16 +48,39 @@ export function rangesOfErasures (erasures: readonly Erasure[]): HeightRange[] {
  * Returns the erasures of all pages.
  *
  * @param pageAfter - returns the erasures whose requests come after this height in the catalog
- * @throws {ProtocolError} if a node lists more than `countMax` erasures, or a page doesn't follow the previous one
+ * @throws {ProtocolError} if a node lists more than `LISTED_MAX` erasures, or a page doesn't follow the previous one
  */
 export async function allErasures (
-  pageAfter: (height: Height) => Promise<readonly Erasure[]>,
-  countMax = LISTED_MAX
+  pageAfter: (height: Height) => Promise<readonly Erasure[]>
 ): Promise<Erasure[]> {
   const all: Erasure[] = []
   for (let page = await pageAfter(0); page.length > 0; page = await pageAfter(all.at(-1)!.height)) {
-    if (page.at(-1)!.height <= (all.at(-1)?.height ?? 0) || all.push(...page) > countMax) {
+    if (page.at(-1)!.height <= (all.at(-1)?.height ?? 0) || all.push(...page) > LISTED_MAX) {
       throw new ProtocolError(`A node lists more than ${all.length} erasures, or the same ones again`)
+    }
+  }
+
+  return all
+}
+
+/**
+ * Returns the erasures that became due from a height in the catalog on, in that order and with their ranges.
+ *
+ * @throws {ProtocolError} if a page doesn't follow the previous one
+ */
+export async function allDueErasures (
+  since: Height,
+  pageOf: (due: DueErasures) => Promise<readonly Erasure[]>
+): Promise<Erasure[]> {
+  const all: Erasure[] = []
+  for (let page = await pageOf({ since, skip: 0 }); page.length > 0; page = await pageOf({ since, skip: all.length })) {
+    for (const erasure of page) {
+      const { due: lastDue = since, height: lastHeight = -1 } = all.at(-1) ?? {}
+      const { due = -1, height } = erasure
+      if (due < lastDue || (due === lastDue && height <= lastHeight)) {
+        throw new ProtocolError(`A node lists the erasure ${height} again, or out of order`)
+      }
+      all.push(erasure)
     }
   }
 
@@ -65,22 +92,23 @@ export async function erasuresAt (
   { connector, metadata, options: { clock, requestTimeoutMs }, stream }: ListContext,
   nodes: Iterable<string>,
   signal: AbortSignal | undefined,
-  { heights, isEnough }: ListOptions = {}
+  { heights, fresh, dueSince, isEnough }: ListOptions = {}
 ): Promise<Erasure[][]> {
   const lists: Erasure[][] = []
   const limit = new TimeLimit(clock, LIST_TIMEOUT_MS, signal)
   await Promise.allSettled(Array.from(nodes, async node => {
     const peer = metadata.peer(node)
-    lists.push(
-      await allErasures(async after =>
-        await metadata.nodeHealth.ask(
-          peer,
-          requestTimeoutMs,
-          limit.signal,
-          async signal => await connector.listErasures(peer, { stream, after, heights }, signal)
-        )
+    const page = async (selection: Pick<ListErasuresRequest, 'after' | 'due'>): Promise<readonly Erasure[]> =>
+      await metadata.nodeHealth.ask(
+        peer,
+        requestTimeoutMs,
+        limit.signal,
+        async signal => await connector.listErasures(peer, { stream, heights, fresh, ...selection }, signal)
       )
-    )
+    const listing = dueSince == null
+      ? allErasures(async after => await page({ after }))
+      : allDueErasures(dueSince, async due => await page({ due }))
+    lists.push(await listing)
     if (isEnough?.(lists) === true) {
       limit.abort(new ClosedError('Enough nodes have answered'))
     }
@@ -105,14 +133,13 @@ export async function erasuresAt (
 export async function erasureVotes (
   context: ReaderContext,
   signal: AbortSignal,
-  { heights, confirms }: Pick<ListOptions, 'heights'> & { readonly confirms?: (list: readonly Erasure[]) => boolean } =
-    {}
+  { confirms, ...selection }: Omit<ListOptions, 'isEnough'> & { confirms?: (list: readonly Erasure[]) => boolean } = {}
 ): Promise<ErasureVotes> {
   const { descriptor } = await context.proven.newest(context, signal, SHARDS_KEPT_MS)
   const shards = new Set(descriptor.shards.map(({ peerId }) => peerId))
   const needed = majority(shards.size)
   const lists = await erasuresAt(context, shards, signal, {
-    heights,
+    ...selection,
     isEnough: lists => confirms != null && lists.filter(confirms).length >= needed
   })
   if (lists.length >= needed) {
@@ -120,7 +147,7 @@ export async function erasureVotes (
   }
   const others = context.metadata.peers.map(({ peerId }) => peerId).filter(peerId => !shards.has(peerId))
   const silent = shards.size - lists.length
-  lists.push(...await erasuresAt(context, others, signal, { heights }))
+  lists.push(...await erasuresAt(context, others, signal, selection))
 
   return { lists, needed: Math.max(needed, lists.length), silent }
 }

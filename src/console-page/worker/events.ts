@@ -18,6 +18,7 @@ import { GROUP_STREAMS } from '../../features/kafka/group-streams.js'
 import { counted, duration, heights } from '../view/format.js'
 import { batchesOf, markOf, rethrowUnlessUnconfirmed } from './confirmed-or-linked.js'
 import { keyNames } from '../../cluster/state/key-names.js'
+import { decodeRuns } from '../../chain/run-codec.js'
 import type { CatalogCommand, AnyCatalogChange, Genesis } from '../../chain/index.js'
 import type { Client } from '../../api/client.js'
 import type { NodeConnector } from '../../client/ports.js'
@@ -233,13 +234,14 @@ function eventOf (
 }
 
 function erasureEventOf (
-  { signed }: CatalogCommand,
-  { height, stream: id, runs, blocks, reference, requestedAt, dueAt, canceled }: Erasure,
+  { change, signed }: CatalogCommand,
+  { height, stream: id, blocks, reference, requestedAt, dueAt, canceled }: Erasure,
   names: ReadonlyMap<string, string>
 ): Pick<EventRow, 'by' | 'text' | 'stream'> {
   const stream = names.get(id) ?? id
   const what = `erasure ${height} of ${counted(blocks, 'record')} in ${stream}`
   const when = dueAt === requestedAt ? 'immediately' : `in ${duration((dueAt - requestedAt) / 1000)}`
+  const runs = decodeRuns(change.erasureRequested?.runs ?? new Uint8Array(0))
   const text = canceled == null ? `requested ${what} at ${heights(runs)}, due ${when}` : `canceled ${what}`
 
   return { by: signed?.author ?? '', text: reference === '' ? text : `${text}, reference ${reference}`, stream }

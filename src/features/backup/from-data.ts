@@ -173,7 +173,7 @@ async function addRun (
     throw noCatalog(`its block at height ${salvaged.holes[0]![0]}`)
   }
   const { name, ...lists } = first.genesis.descriptor.settings
-  const catalog = { name, ...salvaged, settings: { ...lists, ...salvaged.settings }, erased: [] }
+  const catalog = { name, ...salvaged, settings: { ...lists, ...salvaged.settings } }
   // All erasures are applied, from the beginning of the catalog on, because a stopped node may still have data whose
   // erasure was already due at an earlier run.
   const state = await backedUpState(folder, catalog, first, signal)
@@ -267,7 +267,7 @@ async function salvageAll (
     try {
       const stream = await salvage(id, genesisBytes)
       const { writers, readers, admins } = partOf(state, access).lists.get(id)!
-      const backedUp = { name, ...stream, settings: { ...stream.settings, writers, readers, admins }, erased: [] }
+      const backedUp = { name, ...stream, settings: { ...stream.settings, writers, readers, admins } }
       await verifyEnd(folder, backedUp)
       streams.push(backedUp)
     } catch (err) {

@@ -1,5 +1,5 @@
 /** The places of which the catalog knows whether they have erased data. Every node gives the same answer for them. */
-import { THE_STREAM } from '../../actors/maintenance/data-place.js'
+import { describeRetained, THE_STREAM } from '../../actors/maintenance/data-place.js'
 import { namedBySeal, startHeightOf, wholePipelineName } from '../../chain/index.js'
 import { backups, labeledBackups } from '../../cluster/state/backups.js'
 import { partOf } from '../../cluster/state/catalog-state.js'
@@ -190,11 +190,7 @@ function describeLeft ({ lockedUntil }: LeftInBackup): Pick<PlaceEntry, 'state' 
     return { state: 'waiting', detail }
   }
 
-  return {
-    state: 'kept',
-    detail: 'locked versions of files remain',
-    until: lockedUntil === 0 ? undefined : lockedUntil
-  }
+  return describeRetained(lockedUntil === 0 ? undefined : lockedUntil)
 }
 
 /** The data directories of removed nodes, in which nothing is erased. */

@@ -3,7 +3,6 @@
  * are in progress. An entry may be about a stream with copies, whose erasures became due later than the originals.
  */
 import { groupBy } from '../../base/group-by.js'
-import { rangesWithin } from '../../chain/index.js'
 import { isPending } from '../../cluster/state/erasures.js'
 import { stepsSince } from '../../cluster/state/steps.js'
 import { isMerged } from '../../protocols/admin/merged-erasure.js'
@@ -128,20 +127,7 @@ export class ErasureCoverage {
 
   /** Returns the height at which the first erasure became due that names some of the entry's heights. */
   #narrowed (stream: StreamId, { since = 0, heights }: PlaceEntry): Height {
-    if (heights == null) {
-      return since
-    }
-    let first = Infinity
-    for (const erasure of this.#requestsOf(stream).filter(({ due }) => due != null && due >= since)) {
-      if (isMerged(erasure)) {
-        return since
-      }
-      if (rangesWithin(erasure.runs, heights.from, heights.to).length > 0) {
-        first = Math.min(first, erasure.due!)
-      }
-    }
-
-    return first
+    return heights == null ? since : this.#catalog.dueErasures.firstDue(stream, heights, since)
   }
 
   /**

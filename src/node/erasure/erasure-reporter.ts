@@ -6,6 +6,8 @@ import { digestOfErasures, groupOfStream, groupStreamName, kindOf, wholeNameOf }
 import { LEFT_MAX } from '../../chain/pb/options.pb.js'
 import { Backups, FormerNodes, Requests, Targets } from './catalog-places.js'
 import { ErasureCoverage } from './erasure-coverage.js'
+import { dueErasureAt } from '../services/erasures.js'
+import type { Erasure } from '../../cluster/state/erasures.js'
 import type { Access } from '../../access/access.js'
 import type { DataPlace, PlaceEntry } from '../../actors/maintenance/data-place.js'
 import type { Members } from '../../base/members.js'
@@ -45,6 +47,7 @@ export class ErasureReporter {
     const asOf = catalog.end
     const coverage = new ErasureCoverage(catalog, stream, reference)
     const due = coverage.erasures.filter(erasure => erasure.due != null)
+    const erasuresDigest = this.#digestOf(stream, reference == null ? undefined : due)
     // The catalog is asked first. A copy that it counts as found is then certain to be among this node's own work.
     const shared = this.inCatalog(coverage)
     const own = new Set(coverage.erasures.length === 0 ? [] : await eraser.entries(coverage.streams))
@@ -61,13 +64,24 @@ export class ErasureReporter {
       places: limited(places),
       groups: this.#groupsOf(stream),
       members: members.cells().map(({ peerId }) => ({ peerId, name: catalog.member(peerId)?.name ?? peerId })),
-      erasuresDigest: digestOfErasures(due.map(erasure => ({ ...erasure, ranges: erasure.runs })))
+      erasuresDigest
     }
   }
 
   /** Returns the entries of the places for which the catalog answers. */
   inCatalog ({ streams }: ErasureCoverage): PlaceEntry[] {
     return this.#places.flatMap(place => place.entries(streams))
+  }
+
+  /** @param some - the due erasures to cover @default all, whose hash the catalog's state has */
+  #digestOf (stream: StreamId, some?: readonly Erasure[]): Uint8Array {
+    const { catalog } = this.#options
+    if (some == null) {
+      return catalog.erasedSummaryOf(stream)?.digest ?? digestOfErasures([])
+    }
+    const indexes = some.flatMap(({ index }) => index ?? []).sort((a, b) => a - b)
+
+    return digestOfErasures(indexes.map(index => dueErasureAt(catalog, stream, index)))
   }
 
   #placeOf (covered: CoveredEntry, root: StreamId, reader: string, isOwn: boolean): StatedPlace {

@@ -180,7 +180,7 @@ export class LevelKeyValues implements KeyValues {
     await new Promise<void>((resolve, reject) => {
       this.#next ??= { changes: [], durable: false, done: [] }
       const group = this.#next
-      group.changes.push(...changes)
+      changes.forEach(change => group.changes.push(change)) // There may be more than a call can have arguments.
       group.durable ||= durable
       group.done.push({ resolve, reject })
       this.#loop ??= this.#run()

@@ -3,6 +3,7 @@ import { framesOfSegment, verifySegment } from '../../../src/features/backup/sou
 import { BackupFolder } from '../../../src/features/backup/folder/backup-folder.js'
 import { eraseInFiles } from '../../../src/features/backup/folder/erase-files.js'
 import { countRetained, removeRetained } from '../../../src/features/backup/folder/retained-files.js'
+import { retainedErasures, watchErasures } from '../../../src/features/backup/folder/watched-erasures.js'
 import { SegmentWriter } from '../../../src/features/backup/copy/segment-writer.js'
 import { ArchiveUnavailableError, InvalidBackupError } from '../../../src/base/errors.js'
 import { encodeCertificate, fromText, toBase64 } from '../../../src/chain/index.js'
@@ -186,6 +187,30 @@ describe('the files of segments in a backup', () => {
 
     store.versioning = {}
     expect([countRetained(await removeRetained(store)), store.versions]).to.deep.equal([0, []])
+  })
+
+  it('hold an erasure back until the versions from before it are gone, but not for later versions', async () => {
+    const { stream } = chain
+    store.versioning = { lockMs: 60_000 }
+    append()
+    await copy(0)
+    const { untilMs } = store.objects.get(keysWith(0)[0]!)!.lock!
+    await erase(0)
+    await watchErasures(folder, [{ stream, files: [stream], since: 7 }])
+    expect(await retainedErasures(folder, new Set())).to.deep.equal([{ stream, since: 7, lockedUntil: untilMs * 1000 }])
+
+    store.versions = store.versions.map(version => ({ ...version, lock: undefined }))
+    store.versioning = { refusesDeletions: true }
+    expect(await retainedErasures(folder, new Set())).to.deep.equal([{ stream, since: 7, lockedUntil: 0 }])
+
+    store.versioning = { lockMs: 60_000 }
+    expect(await retainedErasures(folder, new Set())).to.deep.equal([])
+    await chain.seal([0, 1, 2])
+    await copy(0)
+    expect([await retainedErasures(folder, new Set()), countRetained(await removeRetained(store))]).to.deep.equal([
+      [],
+      1
+    ])
   })
 
   it('lose erased data after a run that was killed between the copy and the deletion', async () => {

@@ -528,7 +528,7 @@ describe('nodes with an archive', () => {
     await cluster.pass(3_000)
     const [old] = cluster.bucket.objectsOf(orders.id)
     const temporary = `${old!.key}.${'a'.repeat(12)}.tmp`
-    const lock = { mode: 'COMPLIANCE', untilMs: Number.MAX_SAFE_INTEGER }
+    const lock = { mode: 'COMPLIANCE', untilMs: old!.modifiedMs + 60_000 }
     cluster.bucket.memory.versions.push({ ...old!, data: new Uint8Array(1), version: 'locked', lock })
     put(temporary, undefined, Number.MAX_SAFE_INTEGER)
     await cluster.until(orders.erase([heights[0]!], { delayMs: 0 }))
@@ -537,19 +537,81 @@ describe('nodes with an archive', () => {
     expect(cluster.bucket.keysWith(texts.shift()!)).to.deep.equal([])
     expect(cluster.bucket.objectsOf(orders.id).map(({ form }) => form)).to.deep.equal([1, 0, 0])
     await cluster.pass(2_000)
-    for (const remove of [
-      () => cluster.bucket.memory.objects.delete(temporary),
-      () => cluster.bucket.memory.versions.pop()
-    ]) {
-      expect((await unstated()).filter(reason => reason.includes(old!.id))).to.have.length(3)
-      remove()
-      await cluster.pass(10_000)
-    }
+    expect((await unstated()).filter(reason => reason.includes(old!.id))).to.have.length(3)
+    cluster.bucket.memory.objects.delete(temporary)
+    await cluster.pass(20_000)
+    expect(await unstated()).to.deep.equal(Array(3).fill("the bucket's object lock retains the data"))
+    await cluster.pass(60_000)
     await cluster.pass(10_000)
     expect(await unstated()).to.deep.equal([])
     await restart(cluster.machines[0]!)
     expect(await unstated()).to.deep.equal([])
     await expectAllBlocks()
+  })
+
+  it('leave a locked object alone until its lock ends, report that date, and then lock the new one for a day', async () => {
+    await start(() => {
+      cluster.bucket.memory.versioning = { lockMs: 10 * 60_000 }
+    })
+    await enable()
+    await fill(3)
+    await cluster.pass(3_000)
+    const { memory } = cluster.bucket
+    const { untilMs } = memory.objects.get(keyOf(0))!.lock!
+    const locked = keys('streams/').filter(key => key.endsWith('.segment'))
+    const archiveLines = async (): Promise<unknown> =>
+      (await cluster.until(orders.erasures.report())).places.filter(({ kind }) => kind === 'archive')
+        .map(({ state, until }) => [state, until])
+    for (const height of heights.slice(0, 2)) {
+      await cluster.until(orders.erase([height], { delayMs: 0 }))
+      await cluster.pass(15_000)
+    }
+    const erased = texts.splice(0, 2)
+    expect(await archiveLines()).to.deep.equal([['kept', untilMs * 1000]])
+    expect(keys('streams/').filter(key => key.endsWith('.segment'))).to.deep.equal(locked)
+    await expectAllBlocks()
+
+    await cluster.pass(10 * 60_000)
+    expect(await archiveLines()).to.deep.equal([['done', undefined]])
+    expect(erased.flatMap(text => cluster.bucket.keysWith(text))).to.deep.equal([])
+    const { lock, modifiedMs } = memory.objects.get(keyOf(0))!
+    expect(lock!.untilMs - modifiedMs).to.be.closeTo(24 * HOUR_MS, 1_000)
+  })
+
+  it('ask an operator to let the bucket delete versions, and finish the erasure afterwards', async () => {
+    await start(() => {
+      cluster.bucket.memory.versioning = { refusesDeletions: true }
+    })
+    await enable()
+    await fill(3)
+    await cluster.pass(3_000)
+    await cluster.until(orders.erase([heights[0]!], { delayMs: 0 }))
+    await cluster.pass(30_000)
+    const { state, places } = await cluster.until(orders.erasures.report())
+    expect([state, places.at(-1)!.detail.includes('lifecycle rule')]).to.deep.equal(['your action', true])
+
+    cluster.bucket.memory.versioning = {}
+    await cluster.pass(60_000)
+    expect((await cluster.until(orders.erasures.report())).state).to.equal('done')
+    expect(cluster.bucket.keysWith(texts[0]!)).to.deep.equal([])
+  })
+
+  it('keep a full file of erasures, and list only the later erasures in the next one', async () => {
+    await start()
+    await enable()
+    const many = await cluster.until(cluster.operator.createStream('many', { content: 'bytes' }))
+    const writer = many.writer({ frameBytes: 16 * 1024 })
+    Array.from({ length: 96_000 }, () => writer.write('x'))
+    await cluster.until(writer.close())
+    const listed = (): string[] =>
+      keys(`streams/${many.id}/erasures/`).map(key => /-(\d+-\d+)-\w+\.json$/.exec(key)![1]!).sort()
+    const everyOther = (from: number): number[] => Array.from({ length: 15_000 }, (_, at) => from + 2 * at)
+    for (const erased of [everyOther(0), everyOther(30_000), everyOther(60_000), [95_000], [95_002]]) {
+      await cluster.until(many.erase(erased, { delayMs: 0 }))
+      await cluster.pass(90_000)
+    }
+
+    expect(listed()).to.deep.equal(['0-3', '0-3', '0-3', '3-5', '3-5', '3-5'])
   })
 
   it('state no erasure while an earlier upload may still arrive, also after a restart', async () => {

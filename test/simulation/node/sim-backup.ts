@@ -1,6 +1,5 @@
 /** A run of a backup that keeps its copies in memory. Its order of cuts is that of `catenary backup`. */
 import { InvalidDescriptorError } from '../../../src/base/errors.js'
-import { isIn } from '../../../src/chain/heights.js'
 import { commandOf } from '../../../src/cluster/catalog-store.js'
 import { applyBlock, foundCatalog, partOf } from '../../../src/cluster/state/catalog-state.js'
 import { erasures } from '../../../src/cluster/state/erasures.js'

@@ -3,8 +3,10 @@
  * objects itself before it states that the data is gone, because any node may have uploaded another object with the
  * data.
  */
-import { listSegment, listStream, sealNameOf } from '../store/layout.js'
-import { THE_STREAM } from '../../../actors/maintenance/data-place.js'
+import { listSegment, listStream, sealNameOf, supersedes } from '../store/layout.js'
+import { deletedVersions } from '../store/retained.js'
+import { ObjectLocks } from './object-locks.js'
+import { describeRetained, THE_STREAM } from '../../../actors/maintenance/data-place.js'
 import { KeyedJob } from '../../../actors/runtime/keyed-job.js'
 import { ArchiveDamagedError } from '../../../base/errors.js'
 import { fromText, kindOf, toText } from '../../../chain/index.js'
@@ -16,7 +18,8 @@ import { formatCount } from '../../../base/format-count.js'
 import type { PlaceEntry } from '../../../actors/maintenance/data-place.js'
 import type { WorkOutcome } from '../../../actors/runtime/keyed-job.js'
 import type { SegmentObject } from '../store/layout.js'
-import type { ObjectStore } from '../store/object-store.js'
+import type { LockEnds } from './object-locks.js'
+import type { ListedObject, ObjectStore } from '../store/object-store.js'
 import type { Height, StreamId } from '../../../chain/index.js'
 import type { ArchiveClaim } from './archive-claim.js'
 import type { ArchiveRuntime } from './archive-runtime.js'
@@ -28,8 +31,8 @@ const LOOK_EVERY_MS = 1_000
 /** number of streams that a node checks concurrently */
 const STREAMS_MAX = 4
 /**
- * The pauses between attempts to erase grow long, because a bucket's object lock can prevent the deletion for years,
- * and each attempt reads a whole object.
+ * The pauses between attempts to erase grow long, because a bucket's object lock or policy can prevent the deletion for
+ * years.
  */
 const RETRY = { firstMs: 500, maxMs: 60 * 60_000 }
 /**
@@ -48,8 +51,12 @@ interface Check {
   readonly lastDue: Height
   /** the numbers of the segments whose objects are known to lack the erased data */
   readonly clean: Set<number>
-  /** the keys of the objects that still had erased data in the last attempt */
-  left: readonly string[]
+  /** the objects of each segment that has only locked ones with erased data. Later erasures take this map over */
+  readonly locked: Map<number, readonly ListedObject[]>
+  /** the objects and versions that still had erased data in the last attempt, and that no lock has kept */
+  left: readonly ListedObject[]
+  /** the ends of the locks that have kept the others */
+  lockEnds?: LockEnds | undefined
   /** the keys of the objects that a recovery has cut off, in all partitions of the stream */
   cutOff?: readonly string[]
   /**
@@ -59,6 +66,8 @@ interface Check {
   progressMs: number
   /** true if erased data remained after the last attempt, although this node has done all that it can */
   isStuck?: boolean
+  /** true if an affected segment has an object with another seal, which no rewriting removes */
+  hasForeign?: boolean
 }
 
 export class ArchiveEraser extends KeyedJob<StreamId> {
@@ -69,6 +78,7 @@ export class ArchiveEraser extends KeyedJob<StreamId> {
   readonly #sweeper: Pick<ArchiveSweeper, 'removeAbandoned'>
   readonly #cutOff: CutOffObjects
   readonly #unsearched: UnsearchedObjects
+  readonly #locks: ObjectLocks
   /**
    * for each stream: the value of `#stateOf` when this node last made sure that the archive has this node's signed
    * statement of the stream's erasures
@@ -99,6 +109,7 @@ export class ArchiveEraser extends KeyedJob<StreamId> {
     this.#sweeper = sweeper
     this.#cutOff = cutOff
     this.#unsearched = new UnsearchedObjects(runtime, store, objects)
+    this.#locks = new ObjectLocks(store, runtime.clock)
     this.#quietUntilMs = runtime.clock.nowMs() + LATE_MS
     runtime.events.on('catalog:read', () => {
       if (runtime.catalog.archive.claims.length === 0) {
@@ -113,19 +124,11 @@ export class ArchiveEraser extends KeyedJob<StreamId> {
 
   /** Returns an entry for each stream whose objects may still have data whose erasure is due. */
   async entries (): Promise<PlaceEntry[]> {
-    return (await this.#unchecked()).map(([stream]): PlaceEntry => {
-      const { left = [], cutOff = [] } = this.#checks.get(stream) ?? {}
+    return (await this.#unchecked()).flatMap(([stream, lastDue]) => {
+      const check = this.#checks.get(stream)
       const place = { ...ARCHIVE_PLACE, stream, since: this.#checkedTo.get(stream) ?? 0 }
-      const isOnlyCutOff = cutOff.length > 0 && left.every(key => cutOff.includes(key))
-      if (isOnlyCutOff) {
-        const detail = `no erasure reaches the ${formatCount(cutOff.length, 'object')} that a recovery has cut off. ` +
-          `An operator has to run catenary archive discard ${THE_STREAM}`
-        return { ...place, state: 'action', detail }
-      }
-      const names = left.map(key => key.split('/').at(-1)).join(', ')
-      const detail = left.length === 0 ? 'its objects are being checked' : `these objects still have the data: ${names}`
 
-      return { ...place, state: 'waiting', detail }
+      return describeCheck(check?.lastDue === lastDue ? check : undefined).map(found => ({ ...place, ...found }))
     })
   }
 
@@ -140,7 +143,8 @@ export class ArchiveEraser extends KeyedJob<StreamId> {
     const unchecked = clock.nowMs() < this.#quietUntilMs ? [] : await this.#unchecked()
     for (const [stream, lastDue] of unchecked) {
       if (!this.active.has(stream) && this.#checks.get(stream)?.lastDue !== lastDue) {
-        this.#checks.set(stream, { lastDue, clean: new Set(), left: [], progressMs: clock.nowMs() })
+        const { locked = new Map() } = this.#checks.get(stream) ?? {}
+        this.#checks.set(stream, { lastDue, clean: new Set(), locked, left: [], progressMs: clock.nowMs() })
         this.pauses.reset(stream)
       }
     }
@@ -178,7 +182,10 @@ export class ArchiveEraser extends KeyedJob<StreamId> {
   }
 
   protected override pauseMaxMs (_err: unknown, stream: StreamId): number | undefined {
-    return this.#checks.get(stream)?.isStuck === true ? undefined : WAIT_MAX_MS
+    const { isStuck, lockEnds } = this.#checks.get(stream) ?? {}
+    const untilUnlockedMs = (lockEnds?.firstMs ?? Infinity) - this.#runtime.clock.nowMicros() / 1000
+
+    return isStuck === true ? Math.min(RETRY.maxMs, Math.max(RETRY.firstMs, untilUnlockedMs)) : WAIT_MAX_MS
   }
 
   /**
@@ -222,16 +229,17 @@ export class ArchiveEraser extends KeyedJob<StreamId> {
     }
     // A node that waits for another one has to find cut-off objects too. Its report would otherwise name no remedy.
     const hasWaited = check.left.length > 0 && this.#runtime.clock.nowMs() - check.progressMs > WAIT_MAX_MS
-    const wasStuck = check.isStuck === true || hasWaited
+    const isSuspect = check.isStuck === true || check.hasForeign === true || hasWaited
     check.isStuck = false
     await this.#objects.uploadsEnded(stream)
     await this.#claim.confirm(signal)
-    check.cutOff = await this.#cutOffKeys(stream, wasStuck, signal)
+    check.cutOff = await this.#cutOffKeys(stream, isSuspect, signal)
     const left = catalog.isPurged(stream)
-      ? (await listStream(this.#store, stream, { versions: true, signal })).objects.map(({ key }) => key)
+      ? await this.#leftOfPurged(stream, signal)
       : [...await this.#unsearched.remove(stream, signal), ...await this.#checkSegments(stream, check)]
-    check.left = left.slice(0, NAMED_MAX)
-    check.isStuck ||= check.cutOff.length > 0 && left.length === 0
+    check.left = await this.#locks.unlocked(left, signal)
+    check.lockEnds = this.#locks.endsOf(left)
+    check.isStuck ||= left.length + check.cutOff.length > 0 && check.left.every(({ version }) => version != null)
     // The node's journal is wiped too, because it may still have erased data of archived segments whose files this node
     // has deleted.
     if (left.length + check.cutOff.length > 0 || this.#isOpenHere(stream, check) || !await storage.wipeJournal()) {
@@ -244,6 +252,26 @@ export class ArchiveEraser extends KeyedJob<StreamId> {
     return 'done'
   }
 
+  /** The catalog's master deletes a purged stream's objects. Any node deletes the versions that it had to leave. */
+  async #leftOfPurged (stream: StreamId, signal: AbortSignal): Promise<SegmentObject[]> {
+    const { objects } = await listStream(this.#store, stream, { versions: true, signal })
+
+    return await this.#withoutRemovable(objects, () => this.#runtime.catalog.isPurged(stream))
+  }
+
+  /** Deletes those versions of deleted objects that are unlocked and not needed, and returns the other objects. */
+  async #withoutRemovable<T extends ListedObject> (objects: T[], isUnneeded: (version: T) => boolean): Promise<T[]> {
+    const removed = new Set<T>()
+    const versions = this.#runtime.catalog.archive.enabled ? deletedVersions(objects) : []
+    for (const version of await this.#locks.unlocked(versions, this.signal)) {
+      if (isUnneeded(version) && await this.#objects.remove(version.key) === 'deleted') {
+        removed.add(version)
+      }
+    }
+
+    return objects.filter(object => !removed.has(object))
+  }
+
   #isRecoveredHere (stream: StreamId): boolean {
     return this.#runtime.catalog.lastRecoveryOf(stream) != null && this.#runtime.segments.has(stream)
   }
@@ -253,10 +281,10 @@ export class ArchiveEraser extends KeyedJob<StreamId> {
    * listings, a partition is only listed if it was recovered, or if erased data has remained in it after the last
    * attempt. The latter finds a history that was cut off without a recovery, by restoring the nodes from a snapshot.
    */
-  async #cutOffKeys (stream: StreamId, wasStuck: boolean, signal: AbortSignal): Promise<string[]> {
+  async #cutOffKeys (stream: StreamId, isSuspect: boolean, signal: AbortSignal): Promise<string[]> {
     const keys: string[][] = []
     for (const { stream: partition } of this.#runtime.catalog.partitionsOf(stream)) {
-      if (this.#isRecoveredHere(partition) || (partition === stream && wasStuck)) {
+      if (this.#isRecoveredHere(partition) || (partition === stream && isSuspect)) {
         keys.push(await this.#cutOff.keysOf(partition, signal))
       }
     }
@@ -277,31 +305,42 @@ export class ArchiveEraser extends KeyedJob<StreamId> {
   }
 
   /**
-   * Checks the segments that have erased blocks, and rewrites their objects if it is this node's turn. Returns the keys
-   * of the objects that still have erased data.
+   * Checks the segments that have erased blocks, and rewrites their objects if it is this node's turn. Returns the
+   * objects and versions that still have erased data. Nothing of a locked object is read until its lock ends.
    */
-  async #checkSegments (stream: StreamId, check: Check): Promise<string[]> {
+  async #checkSegments (stream: StreamId, check: Check): Promise<ListedObject[]> {
     const { catalog, segments, clock, clockCheck } = this.#runtime
-    const left: string[] = []
+    const areLocked = async (objects: readonly ListedObject[]): Promise<boolean> =>
+      objects.length > 0 && (await this.#locks.unlocked(objects, this.signal)).length === 0
+    const left: ListedObject[] = []
     let isTurn = false
     for await (const number of this.#affected(stream)) {
-      if (check.clean.has(number)) {
+      const locked = check.locked.get(number) ?? []
+      if (check.clean.has(number) || await areLocked(locked)) {
+        left.push(...locked)
         continue
       }
+      check.locked.delete(number)
       const segment = await this.#objects.certified(stream, number)
-      let keys = await this.leftOf(segment)
+      let objects = await this.leftOf(segment)
       isTurn ||= rankOf(this.#runtime, segments.of(stream).at(-1)!) * takeoverMsOf(this.#runtime) <=
         clock.nowMs() - check.progressMs
-      if (keys.length > 0 && isTurn && catalog.archive.enabled && await clockCheck.confirm()) {
+      const seal = sealNameOf(segment.certificate.hash)
+      check.hasForeign ||= objects.some(object => 'seal' in object && object.seal !== seal)
+      const current = objects.filter(({ version }) => version == null)
+      const needsRewrite = current.length > 0 && !await areLocked(current)
+      if (needsRewrite && isTurn && catalog.archive.enabled && await clockCheck.confirm()) {
         await this.#rewrite(segment)
-        keys = await this.leftOf(segment)
-        check.isStuck ||= keys.length > 0
+        objects = await this.leftOf(segment)
+        check.isStuck ||= objects.length > 0
       }
-      if (keys.length === 0) {
+      if (objects.length === 0) {
         check.clean.add(number)
         check.progressMs = isTurn ? check.progressMs : clock.nowMs()
+      } else if (await areLocked(objects)) {
+        check.locked.set(number, objects)
       }
-      left.push(...keys)
+      left.push(...objects)
     }
 
     return left
@@ -319,16 +358,19 @@ export class ArchiveEraser extends KeyedJob<StreamId> {
   }
 
   /**
-   * Returns the keys of a segment's objects that may have data whose erasure is due, including their earlier versions.
+   * Returns those objects and earlier versions of a segment that may have data whose erasure is due. It deletes the
+   * versions that a newer object has replaced, as far as the bucket allows.
    */
-  async leftOf (segment: CertifiedSegment): Promise<string[]> {
+  async leftOf (segment: CertifiedSegment): Promise<ListedObject[]> {
     const { stream, number, certificate } = segment
     const { objects, others } = await listSegment(this.#store, stream, number, { versions: true, signal: this.signal })
     const own = objects.filter(({ seal }) => seal === sealNameOf(certificate.hash))
+    const valid: SegmentObject[] = []
     const clean: SegmentObject[] = []
     for (const object of own.filter(({ version }) => version == null)) {
       try {
         const archived = await this.#objects.open(segment, object)
+        valid.push(object)
         if (archived.notErased(this.#objects.dueIn(segment)).length === 0) {
           clean.push(object)
         }
@@ -344,8 +386,9 @@ export class ArchiveEraser extends KeyedJob<StreamId> {
     const isClean = (object: SegmentObject): boolean =>
       clean.includes(object) ||
       (object.version != null && own.includes(object) && clean.some(({ form }) => form === object.form))
+    const isReplaced = (version: SegmentObject): boolean => valid.some(object => supersedes(object, version))
 
-    return [...objects.filter(object => !isClean(object)), ...others].map(({ key }) => key)
+    return [...await this.#withoutRemovable(objects.filter(object => !isClean(object)), isReplaced), ...others]
   }
 
   /** Yields the numbers of the sealed segments with data whose erasure has become due since the last complete check. */
@@ -378,6 +421,31 @@ export class ArchiveEraser extends KeyedJob<StreamId> {
       height = firstFrom(checkedBelow)
     }
   }
+}
+
+/** Returns the lines of a report for what a check has found so far. */
+function describeCheck (check: Check | undefined): Array<Pick<PlaceEntry, 'state' | 'detail' | 'until'>> {
+  const { left = [], cutOff = [], lockEnds } = check ?? {}
+  const cutOffKeys = new Set(cutOff)
+  const others = left.filter(({ key }) => !cutOffKeys.has(key))
+  const current = others.filter(({ version }) => version == null)
+  const lines: ReturnType<typeof describeCheck> = []
+  if (current.length > 0) {
+    const names = current.slice(0, NAMED_MAX).map(({ key }) => key.split('/').at(-1))
+    lines.push({ state: 'waiting', detail: `these objects still have the data: ${names.join(', ')}` })
+  } else if (others.length > 0) {
+    lines.push(describeRetained(undefined))
+  }
+  if (lockEnds != null) {
+    lines.push(describeRetained(lockEnds.lastMs * 1000))
+  }
+  if (cutOff.length > 0) {
+    const detail = `no erasure reaches the ${formatCount(cutOff.length, 'object')} that a recovery has cut off. ` +
+      `An operator has to run catenary archive discard ${THE_STREAM}`
+    lines.push({ state: 'action', detail })
+  }
+
+  return lines.length > 0 ? lines : [{ state: 'waiting', detail: 'its objects are being checked' }]
 }
 
 function valueNameOf (stream: StreamId): string {

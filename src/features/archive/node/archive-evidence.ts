@@ -4,15 +4,18 @@
  */
 import { evidenceKeyOf, listEvidence } from '../store/layout.js'
 import { withDeadline } from '../../../base/deadline.js'
-import { ArchiveDamagedError, StreamUnavailableError } from '../../../base/errors.js'
+import { ArchiveDamagedError, BusyError, StreamUnavailableError } from '../../../base/errors.js'
 import {
   bytesEqual,
+  digestOfErasures,
   encodeErasureFile,
   encodePartitionLink,
   NONCE_BYTES,
+  readErasureFile,
   readErasureStatement
 } from '../../../chain/index.js'
 import { forgetPurged } from '../../../actors/runtime/forget-purged.js'
+import { dueErasureAt } from '../../../node/services/erasures.js'
 import type { ObjectStore } from '../store/object-store.js'
 import type { StreamId } from '../../../chain/index.js'
 import type { ArchiveClaim } from './archive-claim.js'
@@ -23,6 +26,17 @@ import type { ArchiveRuntime } from './archive-runtime.js'
  * the partition belongs to.
  */
 const LINK_TIMEOUT_MS = 5_000
+/** A file of erasures is no longer replaced once it has this many bytes. */
+const STATEMENT_BYTES_FULL = 256 * 1024
+
+/** A node's file of erasures. It lists those with the places `[from, to)` in the order in which they became due. */
+interface StatementFile {
+  readonly key: string
+  readonly bytes: number
+  readonly lastDue: number
+  readonly from: number
+  readonly to: number
+}
 
 export class ArchiveEvidence {
   readonly #runtime: ArchiveRuntime
@@ -65,27 +79,65 @@ export class ArchiveEvidence {
   }
 
   /**
-   * Makes sure that the archive has this node's signed statement of all due erasures of a stream, and deletes the
-   * node's earlier statements.
+   * Makes sure that the archive has this node's signed statements of all due erasures of a stream. Each new file
+   * replaces the node's last one, until that is full. So an erasure uploads little, however many there were before.
    */
   async ensureStatement (stream: StreamId, signal: AbortSignal): Promise<void> {
     const { self, catalog, services, verify, clock } = this.#runtime
-    const label = `${self}-${catalog.lastDue.get(stream)}-`
-    const own = (await listEvidence(this.#store, stream, 'erasures', { signal })).filter(({ key }) =>
-      key.includes(self)
-    )
+    const own = (await listEvidence(this.#store, stream, 'erasures', { signal }))
+      .flatMap(({ key, bytes }) => key.includes(self) ? { key, bytes, ...erasuresInName(key) } : [])
     const genesisBytes = catalog.genesisOf(stream)
-    if (genesisBytes == null || own.some(({ key }) => key.includes(label))) {
+    const lastDue = catalog.lastDue.get(stream)
+    if (genesisBytes == null || own.some(file => file.lastDue === lastDue)) {
       return
     }
     const signed = await services.admin.stateErased({ stream, nonce: clock.randomHex(NONCE_BYTES) }, self)
     const statement = { ...await readErasureStatement(signed, {}, verify), signed }
-    const erasures = catalog.erasuresOf(stream).filter(({ due }) => due != null && due < statement.asOf)
-      .map(erasure => ({ ...erasure, ranges: erasure.runs }))
+    const count = catalog.dueErasures.countBelow(stream, statement.asOf)
+    const last = own.toSorted((a, b) => a.to - b.to).at(-1)
+    const continued = await this.#continued(last, stream, count, signal)
+    const from = continued?.from ?? 0
+    const erasures = Array.from({ length: count - from }, (_, at) => dueErasureAt(catalog, stream, from + at))
+    const earlierDigest = continued?.digest
+    // After a restore from older disks, the last file can be of erasures that the catalog no longer has.
+    const isWhole = bytesEqual(digestOfErasures(erasures, earlierDigest), statement.erasuresDigest)
+    if (!isWhole) {
+      await this.#removeAll(own, signal)
+      throw new BusyError(`The archive's statements of stream ${stream} were of another history, and are written again`)
+    }
     // The file needs no seals, because its readers take the seals from the archive.
-    const file = encodeErasureFile([{ genesisBytes, seals: [], erasures, statements: [statement] }])
-    await this.#put(evidenceKeyOf(stream, 'erasures', label, clock), file, signal)
-    for (const { key } of own) {
+    const file = encodeErasureFile([{ genesisBytes, seals: [], earlierDigest, erasures, statements: [statement] }])
+    await this.#put(evidenceKeyOf(stream, 'erasures', `${self}-${lastDue}-${from}-${count}-`, clock), file, signal)
+    await this.#removeAll(own.filter(file => file.from >= from), signal)
+  }
+
+  /**
+   * Returns with which erasure the next file begins, and the running hash of those before it. Returns undefined if it
+   * has to list all of them.
+   */
+  async #continued (
+    last: StatementFile | undefined,
+    stream: StreamId,
+    count: number,
+    signal: AbortSignal
+  ): Promise<{ readonly from: number, readonly digest: Uint8Array | undefined } | undefined> {
+    const isFull = last != null && last.bytes >= STATEMENT_BYTES_FULL
+    if (last == null || last.to > count || (last.from === 0 && !isFull)) {
+      return undefined
+    }
+    const bytes = await this.#store.get(last.key, { signal }) ?? new Uint8Array(0)
+    const [evidence] = await readErasureFile(bytes, this.#runtime.verify).catch(() => [/* it is replaced */])
+    if (evidence?.statements[0]!.stream !== stream) {
+      return undefined
+    }
+
+    return isFull
+      ? { from: last.to, digest: evidence.statements[0].erasuresDigest }
+      : { from: last.from, digest: evidence.earlierDigest }
+  }
+
+  async #removeAll (files: readonly StatementFile[], signal: AbortSignal): Promise<void> {
+    for (const { key } of files) {
       await this.#store.remove(key, { signal })
     }
   }
@@ -98,4 +150,10 @@ export class ArchiveEvidence {
       throw new ArchiveDamagedError(key, 'the store has not returned what was written')
     }
   }
+}
+
+function erasuresInName (key: string): Pick<StatementFile, 'lastDue' | 'from' | 'to'> {
+  const [lastDue = -1, from = 0, to = 0] = /-(\d+)-(\d+)-(\d+)-\w+\.json$/.exec(key)?.slice(1).map(Number) ?? []
+
+  return { lastDue, from, to }
 }

@@ -13,7 +13,7 @@ import { ArchiveDamagedError, BusyError, CatenaryError } from '../../../base/err
 import { bytesEqual } from '../../../chain/index.js'
 import { ArchiveEvidence } from './archive-evidence.js'
 import type { SegmentObject } from '../store/layout.js'
-import type { ObjectLock, ObjectStore } from '../store/object-store.js'
+import type { ObjectLock, ObjectStore, Removal } from '../store/object-store.js'
 import type { Certificate, CertifiedSeal, DescribedSegment, HeightRange, StreamId } from '../../../chain/index.js'
 import type { ArchiveClaim } from './archive-claim.js'
 import type { ArchiveRuntime } from './archive-runtime.js'
@@ -228,9 +228,10 @@ export class SegmentObjects {
     }
   }
 
-  async remove (key: string): Promise<void> {
+  async remove (key: string): Promise<Removal> {
     await this.#claim.confirmWritable(this.#signal)
-    await this.#store.remove(key, { signal: this.#signal })
+
+    return await this.#store.remove(key, { signal: this.#signal })
   }
 
   /**

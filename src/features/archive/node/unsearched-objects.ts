@@ -23,8 +23,8 @@ export class UnsearchedObjects {
     runtime.events.on('stream:recovered', stream => this.#goneBelow.delete(stream))
   }
 
-  /** Deletes a stream's unsearched objects, and returns the keys of those that are left, including earlier versions. */
-  async remove (stream: StreamId, signal: AbortSignal): Promise<string[]> {
+  /** Deletes a stream's unsearched objects, and returns those that are left, including earlier versions. */
+  async remove (stream: StreamId, signal: AbortSignal): Promise<SegmentObject[]> {
     const { catalog, heads, segments } = this.#runtime
     const unsearchedBelow = catalog.unsearchedBelow(stream)
     if (unsearchedBelow <= (this.#goneBelow.get(stream) ?? 0)) {
@@ -36,7 +36,7 @@ export class UnsearchedObjects {
     const below = Math.min(unsearchedBelow, segments.firstKept(stream)?.height ?? 0)
     let left = await this.#list(stream, below, signal)
     if (left.length > 0 && catalog.archive.enabled) {
-      for (const key of left) {
+      for (const { key } of left) {
         await this.#objects.remove(key)
       }
       left = await this.#list(stream, below, signal)
@@ -49,16 +49,16 @@ export class UnsearchedObjects {
   }
 
   /** Lists the objects of the trimmed segments that begin below a height. Cut-off objects wait for an operator. */
-  async #list (stream: StreamId, below: Height, signal: AbortSignal): Promise<string[]> {
+  async #list (stream: StreamId, below: Height, signal: AbortSignal): Promise<SegmentObject[]> {
     const { objects } = await listStream(this.#store, stream, { versions: true, signal })
-    const keys = new Set<string>()
+    const found: SegmentObject[] = []
     for (const object of objects.filter(({ number }) => this.#runtime.segments.isTrimmed(stream, number))) {
       if (await this.#isOwnBelow(object, below)) {
-        keys.add(object.key)
+        found.push(object)
       }
     }
 
-    return [...keys]
+    return found
   }
 
   async #isOwnBelow ({ stream, number, seal }: SegmentObject, below: Height): Promise<boolean> {

@@ -90,7 +90,7 @@ export interface ObjectStore {
    */
   remove(key: string, options?: StoreOptions): Promise<Removal>
 
-  /** Returns the lock of a listed object or version. Returns undefined if it has none, or the bucket doesn't show it. */
+  /** Returns the lock of a listed object or version, or undefined if it has none or the bucket doesn't show it. */
   lockOf(object: Pick<ListedObject, 'key' | 'version'>, options?: StoreOptions): Promise<ObjectLock | undefined>
 
   /**

@@ -6,15 +6,13 @@ import { inParallel } from '../../../base/in-parallel.js'
 import type { ListedObject, ObjectLock, ObjectStore, StoreOptions } from './object-store.js'
 
 const REQUESTS_AT_ONCE = 8
+/** the latest time that a report can have, in the year 2255. A lock may end later */
+const LATEST_MS = Math.floor(Number.MAX_SAFE_INTEGER / 1000)
 /**
  * An object that replaces a locked one is locked for at least this long, in ms. It doesn't get the bucket's default
  * lock, because each erasure would then keep the other records of the segment for the whole period again.
  */
 const REPLACEMENT_LOCK_MS = 24 * 3_600_000
-
-/** what an operator has to do about versions that no lock with a date keeps */
-export const VERSIONS_REMEDY = 'the bucket refuses to delete earlier versions. Allow s3:DeleteObjectVersion, or add ' +
-  'a lifecycle rule that expires noncurrent versions. Remove any legal hold'
 
 /** Returns the versions in a listing whose objects are deleted. */
 export function deletedVersions<T extends ListedObject> (listed: readonly T[]): T[] {
@@ -34,7 +32,7 @@ export async function lockEndsOf (
 ): Promise<number[]> {
   const locks = await inParallel(objects, REQUESTS_AT_ONCE, async object => await store.lockOf(object, options))
 
-  return locks.map(lock => lock?.untilMs ?? 0)
+  return locks.map(lock => Math.min(lock?.untilMs ?? 0, LATEST_MS))
 }
 
 /** Returns the lock for an object that replaces one with this lock; undefined for the bucket's default. */

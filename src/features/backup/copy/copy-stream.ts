@@ -34,7 +34,7 @@ import type { StreamCut, StreamEnd, StreamStart } from './stream-cut.js'
 const PROOFS_AT_ONCE = 2
 
 /** A stream's entry in the manifest, without the fields that come from the catalog: name, permissions and erasures. */
-export type CopiedStream = Omit<BackedUpStream, 'name' | 'settings' | 'erased'> & Pick<StreamStart, 'settings'>
+export type CopiedStream = Omit<BackedUpStream, 'name' | 'settings'> & Pick<StreamStart, 'settings'>
 
 type Hints = { -readonly [Field in 'writtenAt' | 'codec']?: BackedUpStream[Field] }
 

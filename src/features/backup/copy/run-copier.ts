@@ -222,7 +222,7 @@ export class RunCopier {
   protected withLists (stream: CopiedStream, own: Settings): BackedUpStream {
     const { name, writers, readers, admins } = partOf(this.#options.state, access).lists.get(stream.id) ?? own
 
-    return { name, ...stream, settings: { ...stream.settings, writers, readers, admins }, erased: [] }
+    return { name, ...stream, settings: { ...stream.settings, writers, readers, admins } }
   }
 
   /** Returns the result of `work` as a list, which is empty if the stream is unavailable or was removed meanwhile. */

@@ -1,5 +1,6 @@
-/** The erased heights of the backup's catalog, as one file for each page. A run only writes the pages that it changes. */
+/** The erased heights of the backup's catalog, as one file for each page. A run only writes the changed pages. */
 import { inParallel } from '../../../base/in-parallel.js'
+import { REQUEST_PREFIX } from '../../../cluster/state/erased-heights.js'
 import type { PageStore } from '../../../cluster/state/erased-heights.js'
 import type { BackupFolder } from './backup-folder.js'
 
@@ -31,7 +32,9 @@ export class ErasedPageFiles implements PageStore {
   }
 
   async write (changes: ReadonlyArray<readonly [string, Uint8Array]>): Promise<void> {
-    await inParallel(changes, REQUESTS_AT_ONCE, async ([key, content]) => {
+    // A backup never lists the requests, and the catalog's records have them.
+    const pages = changes.filter(([key]) => !key.startsWith(REQUEST_PREFIX))
+    await inParallel(pages, REQUESTS_AT_ONCE, async ([key, content]) => {
       await this.#folder.writeChecked(key, content)
       this.#contents.set(key, content)
     })

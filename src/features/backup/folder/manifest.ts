@@ -66,8 +66,6 @@ export interface BackedUpStream {
   readonly writtenAt?: string
   /** how the records of the last segment were compressed, if they were. That segment's parts are uncompressed */
   readonly codec?: Codec
-  /** heights `[from, to)` whose data was erased */
-  readonly erased: ReadonlyArray<readonly [from: Height, to: Height]>
 }
 
 export interface Manifest {

@@ -1,4 +1,5 @@
 /** The deleted files of a backup of which its bucket still keeps versions, usually because of an object lock. */
+import { streamPrefix } from '../../archive/store/layout.js'
 import { deletedVersions } from '../../archive/store/retained.js'
 import { groupBy } from '../../../base/group-by.js'
 import { inParallel } from '../../../base/in-parallel.js'
@@ -10,10 +11,14 @@ const STREAMS_AT_ONCE = 16
 /** For each stream that has any, the versions that the bucket keeps of its deleted files, the oldest first. */
 export type RetainedFiles = ReadonlyMap<StreamId, readonly ListedObject[]>
 
-/** Deletes the versions of deleted files as far as the bucket allows, and returns those that are left. */
-export async function removeRetained (store: ObjectStore): Promise<RetainedFiles> {
+/**
+ * Deletes the versions of deleted files as far as the bucket allows, and returns those that are left.
+ *
+ * @param only - the stream whose files are meant @default all streams
+ */
+export async function removeRetained (store: ObjectStore, only?: StreamId): Promise<RetainedFiles> {
   const listed: ListedObject[] = []
-  for await (const file of store.list('streams/', { versions: true })) {
+  for await (const file of store.list(only == null ? 'streams/' : streamPrefix(only), { versions: true })) {
     listed.push(file)
   }
   const versions = deletedVersions(listed).sort((a, b) => a.modifiedMs - b.modifiedMs)

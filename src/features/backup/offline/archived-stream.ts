@@ -27,7 +27,10 @@ import {
   recoveryOf,
   streamIdOf,
   survivorProducerOf,
-  verifyProof
+  verifyProof,
+  hasDataIn,
+  verifyFrame,
+  withoutData
 } from '../../../chain/index.js'
 import { toBlocks, VerifiedBatch } from '../../../client/read/block.js'
 import { bySegment, survivorsIn } from '../../../client/read/generation-reader.js'
@@ -41,7 +44,7 @@ import { countSurvivors } from '../../../client/read/verify.js'
 import { height, pastTime, place, token } from '../../../client/validators.js'
 import { SealWalk } from '../../../protocols/directory/seal-walk.js'
 import { openSegment, sealedSegment } from './stored-segment.js'
-import { findPartitionLink, readSignedErasures } from './stored-evidence.js'
+import { findPartitionLink, readSignedErasures, signedByMajority } from './stored-evidence.js'
 import { AuthorCheck } from '../../../client/authors/author-check.js'
 import { AUTHOR_TABLE } from '../../../client/authors/author-options.js'
 import type { ArchiveCache } from '../../archive/store/archive-cache.js'
@@ -164,6 +167,8 @@ export class ArchivedStream {
    * is found that lacks its data.
    */
   #signedErasures: Map<string, HeightRange[]> | undefined
+  /** the heights whose erasure most of the newest segment's shards have signed */
+  #erased: readonly HeightRange[] | undefined
 
   private constructor (parts: ArchivedStreamParts, seals: readonly CertifiedSeal[]) {
     this.#parts = parts
@@ -502,7 +507,7 @@ export class ArchivedStream {
       const { described: { segment, descriptor: { baseHeight, shards }, descriptorBytes }, receipt } = stored
       const place = { segment, number, descriptorBytes, shards, commitEnd: receipt.end, node: '', withErased: false }
       for (let next = Math.max(from, baseHeight); next < Math.min(until, receipt.end);) {
-        const frames = await unlessAborted(stored.framesAt(next), signal)
+        const frames = await this.#withoutErased(await unlessAborted(stored.framesAt(next), signal))
         const to = Math.min(until, frames.at(-1)!.end)
         const batch = new VerifiedBatch({ ...place, frames, from: next, to, confirmedBy: receipt.signatures.length })
         await this.#checkErased(erasedIn(batch, checkedTo))
@@ -510,6 +515,22 @@ export class ArchivedStream {
         next = to
       }
     }
+  }
+
+  /** A locked object still has the data of erased blocks, until it can be rewritten. */
+  async #withoutErased (frames: readonly Frame[]): Promise<Frame[]> {
+    this.#signedErasures ??= await readSignedErasures(this.#parts, this.id)
+    this.#erased ??= signedByMajority(this.#signedErasures, this.#newest.descriptor.shards)
+    const erased = this.#erased
+
+    return frames.map(frame => {
+      if (!hasDataIn(frame, erased)) {
+        return frame
+      }
+      const stripped = parseFrame(withoutData(frame.bytes, erased))
+      verifyFrame(stripped) // This computes the hashes of its blocks, which an erasure doesn't change.
+      return stripped
+    })
   }
 
   async #checkErased (ranges: readonly HeightRange[]): Promise<void> {

@@ -1,7 +1,7 @@
 /** Reads and verifies what an archive has besides segments: the links of partitions, and statements of erasures. */
 
-import { joined } from '../../../chain/heights.js'
-import { confirmStream, decodeGenesis, decodePartitionLink, readErasureFile } from '../../../chain/index.js'
+import { joined, union, without } from '../../../chain/heights.js'
+import { confirmStream, decodeGenesis, decodePartitionLink, majority, readErasureFile } from '../../../chain/index.js'
 import { unlessInvalid } from '../sources/archive-source.js'
 import type { EvidenceKind } from '../../archive/store/layout.js'
 import type { HeightRange, PartitionLink, Proof, StreamId, VerifySignature } from '../../../chain/index.js'
@@ -64,4 +64,22 @@ export async function readSignedErasures (
   }
 
   return signed
+}
+
+/** Returns the heights whose erasure a majority of these shards has signed, ascending. */
+export function signedByMajority (
+  signed: ReadonlyMap<string, readonly HeightRange[]>,
+  shards: ReadonlyArray<{ readonly peerId: string }>
+): HeightRange[] {
+  /** for each number of signers, from one on: the heights that at least as many have signed */
+  const byCount: HeightRange[][] = shards.map(() => [])
+  for (const { peerId } of shards) {
+    const own = signed.get(peerId) ?? []
+    for (let count = byCount.length - 1; count >= 0; count--) {
+      const gained = count === 0 ? own : without(own, without(own, byCount[count - 1]!))
+      byCount[count] = [...union(byCount[count]!, gained)]
+    }
+  }
+
+  return byCount[majority(shards.length) - 1]!
 }

@@ -14,7 +14,7 @@ import {
   toHex
 } from '../../../chain/index.js'
 import { InvalidArgumentError, LostBlocksError, TrimmedError } from '../../../base/errors.js'
-import { isInAscending, runsOf } from '../../../chain/heights.js'
+import { runsOf } from '../../../chain/heights.js'
 import { fenceOf } from '../../../client/partitions/partitions.js'
 import { SourceCutError } from './source-feed.js'
 import { heightAfter, localFrames } from '../../../node/services/local-frames.js'

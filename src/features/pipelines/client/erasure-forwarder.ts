@@ -11,7 +11,6 @@ import { countOf, isInAscending, without } from '../../../chain/heights.js'
 import { DELAY_MS, dueOf } from '../../../client/admin/erasures.js'
 import { rangesOfErasures } from '../../../client/read/erasure-pages.js'
 import { isRetryable } from '../../../client/routing/attempts.js'
-import { isMerged } from '../../../protocols/admin/merged-erasure.js'
 import { derivedFrom } from './derived.js'
 import { inParallel } from '../../../base/in-parallel.js'
 import { checkErasure, deleteUncoveredKeys } from '../../../client/admin/key-erasure.js'
@@ -168,7 +167,7 @@ export class ErasureForwarder {
       target,
       signal
     )
-    const requests = await target.erasures.summary(signal)
+    const requests = await target.erasures.list({ signal })
     const requested = rangesOfErasures(requests)
 
     return {
@@ -188,21 +187,20 @@ export class ErasureForwarder {
     if ((dueOf(await source.erasures.summary(signal)).at(-1)?.due ?? -1) === this.#erasedTo - 1) {
       return []
     }
-    const due = await source.erasures.confirmedDue(signal)
     const last = this.#erasedTo - 1
-    if (!due.some(erasure => erasure.due === last || (isMerged(erasure) && erasure.due! > last))) {
+    const due = await source.erasures.confirmedDue(signal, Math.max(0, last))
+    if (last >= 0 && due[0]?.due !== last) {
       // The source no longer lists the last erasure that was forwarded, which means that the source's nodes were
       // restored from older disks. Their catalog then uses the same heights again, so all erasures are forwarded again.
       this.#erasedTo = 0
+      return await source.erasures.confirmedDue(signal, 0)
     }
 
     return due.filter(erasure => erasure.due! >= this.#erasedTo)
   }
 
   #referenceOf (erasure: Erasure): string {
-    const source = this.#options.source.id.slice(0, 16)
-
-    return isMerged(erasure) ? `${source}/up-to-${erasure.due}` : `${source}/${erasure.height}`
+    return `${this.#options.source.id.slice(0, 16)}/${erasure.height}`
   }
 
   /**

@@ -225,36 +225,50 @@ describe('an archive without a cluster', () => {
     await expectFailure(lenient.fetch(tokenAt(25)), ErasedError)
   })
 
+  /** Stores a node's statement that the heights from 25 on are erased. */
+  const state = async (by: number, signedTo: number, listedTo = signedTo): Promise<void> => {
+    const erasuresTo = (to: number): StatedErasure[] => [
+      { height: 7, reference: '', by: keyOf(4).peerId, requestedAt: 0, ranges: [{ from: 25, to }] }
+    ]
+    const { stream, genesisBytes } = signed
+    const hex = '0'.repeat(32)
+    const fields = {
+      cluster: stream,
+      stream,
+      incarnation: hex,
+      nonce: hex,
+      asOf: 9,
+      time: 0,
+      name: 'orders',
+      places: [],
+      groups: [],
+      members: []
+    }
+    const bytes = await signErasureStatement(
+      { ...fields, erasuresDigest: digestOfErasures(erasuresTo(signedTo)) },
+      keyOf(by)
+    )
+    const statements = [{ ...await readErasureStatement(bytes, {}, verifySignature), signed: bytes }]
+    await store.put(
+      evidenceKeyOf(stream, 'erasures', '', systemClock),
+      encodeErasureFile([{ genesisBytes, seals: [], erasures: erasuresTo(listedTo), statements }])
+    )
+  }
+
+  it('hides the data that a locked object still has, once a majority of the shards has signed its erasure', async () => {
+    await state(0, 27)
+    await state(3, 27)
+    expect(await heights(await open(), { from: 24, limit: 2 })).to.deep.equal([24, 25])
+
+    await state(1, 26)
+    const stream = await open()
+    expect(await heights(stream, { from: 24, limit: 2 })).to.deep.equal([24, 26])
+    await expectFailure(stream.fetch(tokenAt(25)), ErasedError)
+    expect((await verifyProof(await stream.prove(tokenAt(24)), verifySignature)).blocks).to.have.length(1)
+  })
+
   it('skips blocks whose erasure a majority of their shards has signed, and no others', async () => {
     await upload(store, signed, 1, { due: [{ from: 25, to: 27 }] })
-    const state = async (by: number, signedTo: number, listedTo = signedTo): Promise<void> => {
-      const erasuresTo = (to: number): StatedErasure[] => [
-        { height: 7, reference: '', by: keyOf(4).peerId, requestedAt: 0, ranges: [{ from: 25, to }] }
-      ]
-      const { stream, genesisBytes } = signed
-      const hex = '0'.repeat(32)
-      const fields = {
-        cluster: stream,
-        stream,
-        incarnation: hex,
-        nonce: hex,
-        asOf: 9,
-        time: 0,
-        name: 'orders',
-        places: [],
-        groups: [],
-        members: []
-      }
-      const bytes = await signErasureStatement(
-        { ...fields, erasuresDigest: digestOfErasures(erasuresTo(signedTo)) },
-        keyOf(by)
-      )
-      const statements = [{ ...await readErasureStatement(bytes, {}, verifySignature), signed: bytes }]
-      await store.put(
-        evidenceKeyOf(stream, 'erasures', '', systemClock),
-        encodeErasureFile([{ genesisBytes, seals: [], erasures: erasuresTo(listedTo), statements }])
-      )
-    }
     // one shard twice, a stranger, a shard for fewer blocks, and a file that lists more than was signed
     await Promise.all([state(0, 27), state(0, 27), state(3, 27), state(1, 26), state(2, 26, 27)])
     await store.put(evidenceKeyOf(signed.stream, 'erasures', '', systemClock), Buffer.from('{'))

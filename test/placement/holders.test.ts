@@ -12,59 +12,65 @@ const node = (peerId: string, zone = '', isDraining?: true): PlacementMember => 
 const names = (nodes: readonly PlacementMember[]): string => nodes.map(({ peerId }) => peerId).sort().join('')
 
 describe('the holders of a sealed segment', () => {
-  const segment = someId(1)
+  const segment = { stream: someId(1), number: 0 }
   const shards = [node('a'), node('b'), node('c')]
 
   it('are its shards unless they leave', () => {
-    expect(names(holdersOf({ segment, shards, replication: 3 }, ['a', 'b', 'c', 'd', 'e'].map(name => node(name))))).to
+    expect(names(holdersOf({ ...segment, shards, replication: 3 }, ['a', 'b', 'c', 'd', 'e'].map(name => node(name)))))
+      .to
       .equal('abc')
   })
 
   it('include replacements for nodes that drain or have left, the same ones on every node', () => {
     const members = [node('a', '', true), ...['c', 'd', 'e', 'f'].map(name => node(name))]
-    const holders = holdersOf({ segment, shards, replication: 3 }, members)
+    const holders = holdersOf({ ...segment, shards, replication: 3 }, members)
 
     expect(holders).to.have.length(3)
     expect(names(holders)).to.include('c').and.not.include('a')
-    expect(names(holdersOf({ segment, shards, replication: 3 }, [...members].reverse()))).to.equal(names(holders))
+    expect(names(holdersOf({ ...segment, shards, replication: 3 }, [...members].reverse()))).to.equal(names(holders))
   })
 
   it('are in different zones first, and all nodes if there are too few', () => {
     const members = [node('a', 'left'), node('d', 'left'), node('e', 'left'), node('f', 'right')]
 
-    expect(names(holdersOf({ segment, shards: [node('a')], replication: 2 }, members))).to.equal('af')
-    expect(names(holdersOf({ segment, shards: [node('a')], replication: 9 }, members))).to.equal('adef')
+    expect(names(holdersOf({ ...segment, shards: [node('a')], replication: 2 }, members))).to.equal('af')
+    expect(names(holdersOf({ ...segment, shards: [node('a')], replication: 9 }, members))).to.equal('adef')
   })
 
   it('include a node of another zone in place of a shard that shares its zone', () => {
     const members = [node('a', 'left'), node('b', 'left'), node('c', 'middle'), node('d', 'right')]
 
-    expect(names(holdersOf({ segment, shards, replication: 3 }, members))).to.equal('acd')
+    expect(names(holdersOf({ ...segment, shards, replication: 3 }, members))).to.equal('acd')
   })
 
   it('are the assigned nodes, even in one zone, and others in place of those that leave', () => {
     const members = [node('a', 'left'), node('d', 'right'), node('e', 'right'), node('f', 'right', true)]
 
-    expect(names(holdersOf({ segment, shards, replication: 2, assigned: ['d', 'e'] }, members))).to.equal('de')
-    expect(names(holdersOf({ segment, shards, replication: 2, assigned: ['d', 'f'] }, members))).to.equal('ad')
+    expect(names(holdersOf({ ...segment, shards, replication: 2, assigned: ['d', 'e'] }, members))).to.equal('de')
+    expect(names(holdersOf({ ...segment, shards, replication: 2, assigned: ['d', 'f'] }, members))).to.equal('ad')
   })
 
   // otherwise two nodes that know different settings could each delete their copy in favour of the other
   it('of a lower replication are the first ones of every higher one', () => {
     const members = Array.from('abcdefghi', (name, index) => node(name, `zone ${index % 4}`))
     for (const assigned of [[], ['h', 'b']]) {
-      const all = holdersOf({ segment, shards, replication: 9, assigned }, members)
+      const all = holdersOf({ ...segment, shards, replication: 9, assigned }, members)
       for (let replication = 1; replication < 9; replication++) {
-        expect(holdersOf({ segment, shards, replication, assigned }, members)).to.deep.equal(all.slice(0, replication))
+        expect(holdersOf({ ...segment, shards, replication, assigned }, members)).to.deep.equal(
+          all.slice(0, replication)
+        )
       }
     }
   })
 
-  it('are distributed over all nodes, segment by segment', () => {
+  it('are distributed over all nodes, in groups of 64 segments', () => {
     const members = Array.from({ length: 5 }, (_, index) => node(String(index)))
     const counts = members.map(() => 0)
     for (let number = 0; number < 200; number++) {
-      holdersOf({ segment: someId(number), shards: [], replication: 2 }, members).forEach(({ peerId }) => {
+      const holdersAt = (ordinal: number): PlacementMember[] =>
+        holdersOf({ ...segment, number: 64 * number + ordinal, shards: [], replication: 2 }, members)
+      expect([holdersAt(1), holdersAt(63)]).to.deep.equal([holdersAt(0), holdersAt(0)])
+      holdersAt(0).forEach(({ peerId }) => {
         counts[Number(peerId)]!++
       })
     }

@@ -21,7 +21,7 @@ import { InvalidFrameError } from '../../../src/base/errors.js'
 import { NodeState } from '../../../src/storage/database/node-state.js'
 import { readJournal } from '../../../src/storage/disk/journal.js'
 import { segmentHeaderBytes } from '../../../src/storage/segments/segment-header.js'
-import type { Descriptor, Frame, SegmentEntry, SegmentId } from '../../../src/chain/index.js'
+import type { Descriptor, Frame, SegmentEntry, SegmentId, StreamId } from '../../../src/chain/index.js'
 import type { KeyValues } from '../../../src/storage/database/key-values.js'
 import type { DiskFile } from '../../../src/storage/disk/disk.js'
 import type { ShardRecord } from '../../../src/storage/segment-store.js'
@@ -30,6 +30,7 @@ import type { SimDisk } from './sim-disk.js'
 import type { SimMachine, World } from './world.js'
 
 export interface SegmentHealth {
+  readonly stream: StreamId
   readonly segment: SegmentId
   readonly number: number
   readonly descriptor: Descriptor
@@ -68,6 +69,8 @@ export class Health {
   async look (): Promise<SegmentHealth[]> {
     const listed = new Map<SegmentId, Listed>()
     const streams = new Set<SegmentId>()
+    /** A segment that isn't here is the first one of its stream, and has the stream's id. */
+    const streamOf = new Map<SegmentId, StreamId>()
     const records = new Map<SimMachine, Map<SegmentId, ShardRecord>>()
     for (const machine of this.#world.machines) {
       const state = await stateOf(machine.disk)
@@ -76,6 +79,7 @@ export class Health {
         for (const entry of page) {
           streams.add(entry.stream)
           listed.set(entry.segment, entry)
+          streamOf.set(entry.segment, entry.stream)
         }
       }
     }
@@ -86,11 +90,12 @@ export class Health {
     }
     for (const [machine, shards] of records) {
       const journal = await journalOf(machine.disk)
-      for (const { segment, state } of shards.values()) {
+      for (const { stream, segment, state } of shards.values()) {
         const own = listed.get(segment)
         for (const next of state === 'opened' && own != null ? announcedIn(machine, segment, own, journal) : []) {
           if (!streams.has(next.segment)) {
             listed.set(next.segment, next)
+            streamOf.set(next.segment, next.number === 0 ? next.segment as StreamId : stream)
           }
         }
       }
@@ -99,7 +104,7 @@ export class Health {
     return [...listed].map(([segment, { number, descriptorBytes }]) => {
       const descriptor = this.#descriptors.get(segment) ?? decodeDescriptor(descriptorBytes)
       this.#descriptors.set(segment, descriptor)
-      return this.#healthOf(segment, number, records)
+      return { stream: streamOf.get(segment) ?? segment as StreamId, ...this.#healthOf(segment, number, records) }
     })
   }
 
@@ -124,7 +129,7 @@ export class Health {
     segment: SegmentId,
     number: number,
     records: ReadonlyMap<SimMachine, ReadonlyMap<SegmentId, ShardRecord>>
-  ): SegmentHealth {
+  ): Omit<SegmentHealth, 'stream'> {
     const descriptor = this.#descriptors.get(segment) as Descriptor
     const holders = this.#world.machines.filter(({ peerId }) =>
       descriptor.shards.some(shard => shard.peerId === peerId)

@@ -51,7 +51,8 @@ describe('a stream that gets another replication', () => {
     await cluster.comesTo(3, async () => await countedCopies(stream))
     const holders = await cluster.holdersOf(stream.id)
     expect(holders.map(({ length }) => length)).to.deep.equal(Array.from({ length: 14 }, () => 3))
-    expect(new Set(holders.flat()).size).to.equal(8)
+    // The segments are in one group, so they all draw the same two further nodes.
+    expect(new Set(holders.flat()).size).to.equal(3)
   })
 
   it('deletes the surplus copies after it was lowered, and makes them again after the next raise', async () => {

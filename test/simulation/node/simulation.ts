@@ -455,7 +455,7 @@ export class NodeSimulation implements World {
     }
     this.#nextDropMs = this.timeline.nowMs + STEP_MS
     for (
-      const { segment, descriptor: { shards, settings: { replication } }, sealed } of await new Health(
+      const { stream, segment, descriptor: { number, shards, settings: { replication } }, sealed } of await new Health(
         this,
         this.#cluster
       ).look()
@@ -463,7 +463,7 @@ export class NodeSimulation implements World {
       for (const { peerId, life } of sealed ? this.machines : []) {
         const members = life?.members.cells() ?? []
         const isOurs = members.some(member => member.peerId === peerId) &&
-          !holdersOf({ segment, shards, replication }, members).some(holder => holder.peerId === peerId)
+          !holdersOf({ stream, number, shards, replication }, members).some(holder => holder.peerId === peerId)
         if (isOurs && (await life?.storage?.shard(segment))?.state === 'sealed') {
           life?.storage?.remove(segment).catch(() => {}) // its process may be dying
         }
@@ -719,8 +719,8 @@ export class NodeSimulation implements World {
     const members = this.lives.map(({ members }) => members).sort((a, b) => b.asOf - a.asOf)[0]!.cells()
     const all = await new Health(this, this.#cluster).look()
 
-    return new Map(all.map(({ segment, descriptor: { shards, settings: { replication } } }) => {
-      const holders = holdersOf({ segment, shards, replication }, members)
+    return new Map(all.map(({ stream, segment, descriptor: { number, shards, settings: { replication } } }) => {
+      const holders = holdersOf({ stream, number, shards, replication }, members)
       return [segment, this.machines.filter(({ peerId }) => holders.some(holder => holder.peerId === peerId))]
     }))
   }

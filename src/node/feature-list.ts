@@ -136,10 +136,10 @@ export class FeatureList {
   }
 
   /** Appends a frame that has `expectKey` or `ifNone`. @throws {InvalidArgumentError} if no feature handles that */
-  async appendIf (owner: SegmentOwner, request: AppendRequest): Promise<ShardAppendResult> {
+  async appendIf (owner: SegmentOwner, request: AppendRequest, caller: string): Promise<ShardAppendResult> {
     for (const { rules } of this.#features) {
       if (rules?.appendIf != null) {
-        return await rules.appendIf(owner, request)
+        return await rules.appendIf(owner, request, caller)
       }
     }
 

@@ -53,7 +53,7 @@ export interface StreamRules {
    * one of the `Losses`, because a seal can't wait for an answer.
    */
   mayExpire?(owner: SegmentOwner, before: RetentionBoundary): boolean
-  /** Handles the appends that have a condition on records (`expectKey` or `ifNone`). */
-  appendIf?(owner: SegmentOwner, request: JudgedAppend): Promise<ShardAppendResult>
+  /** Handles the appends that have a condition on records (`expectKey` or `ifNone`). `caller` is a peer id. */
+  appendIf?(owner: SegmentOwner, request: JudgedAppend, caller: string): Promise<ShardAppendResult>
   readonly ids?: IdRules
 }

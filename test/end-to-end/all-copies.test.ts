@@ -58,6 +58,19 @@ describe('erasing a record', () => {
   /** Returns the marker once for each file with it whose path matches. */
   const inFiles = async (path: RegExp): Promise<string> =>
     (await filesWith(cluster.dir, MARKER)).filter(file => path.test(file)).map(() => MARKER).join()
+  /** Returns the marker if an index whose path matches has the hash of its key. Indexes have no data. */
+  const inIndexes = async (path: RegExp): Promise<string> => {
+    const hash = Buffer.from(Int32Array.of(hashOfKey(Buffer.from('ada'))).buffer)
+    const names = (await readdir(cluster.dir, { recursive: true })).filter(name => path.test(name))
+    const files = await Promise.all(names.map(async name => await readFile(join(cluster.dir, name))))
+    return files.some(file => file.includes(hash)) ? MARKER : ''
+  }
+  const untilOnlyArchived = async (stream: string): Promise<void> => {
+    await eventually('only the archive has it', async () => {
+      const { streams } = await client.cluster.archive.status()
+      return streams.some(({ name, archived, localCopies }) => name === stream && archived > 0 && localCopies === 0)
+    })
+  }
   /** Consumes with a handler whose error quotes the marked records, until a condition holds. */
   const failUntil = async (group: Group, isDone: () => Promise<boolean>, failsAlways = false): Promise<void> => {
     await group.create()
@@ -113,13 +126,7 @@ describe('erasing a record', () => {
     },
     'key indexes': {
       copy: async () => await catenary('read orders --record-key ada'),
-      // they have no data, but the hash of the key
-      read: async () => {
-        const hash = Buffer.from(Int32Array.of(hashOfKey(Buffer.from('ada'))).buffer)
-        const names = (await readdir(cluster.dir, { recursive: true })).filter(name => /\.keys/.test(name))
-        const files = await Promise.all(names.map(async name => await readFile(join(cluster.dir, name))))
-        return files.some(file => file.includes(hash)) ? MARKER : ''
-      }
+      read: async () => await inIndexes(/\.keys/)
     },
     'id logs': {
       copy: async () => {
@@ -237,14 +244,21 @@ describe('erasing a record', () => {
         for (let count = 0; count < 20; count++) {
           await letters.append({ key: 'alan', value: 'x'.repeat(SEGMENT_BYTES / 10) })
         }
-        await eventually('only the archive has it', async () => {
-          const { streams } = await client.cluster.archive.status()
-          return streams.some(({ name, archived, localCopies }) =>
-            name === 'letters' && archived > 0 && localCopies === 0
-          )
-        })
+        await untilOnlyArchived('letters')
       },
       read: async () => await inFiles(/archive.*\.segment$/)
+    },
+    'kept key indexes': {
+      copy: async () => {
+        await catenary('stream create trail --key-index --segment-size 64KiB --keep-local 0s')
+        const trail = await client.openStream('trail')
+        await trail.append({ key: 'ada', value: 'a login' })
+        for (let count = 0; count < 20; count++) {
+          await trail.append({ key: 'alan', value: 'x'.repeat(SEGMENT_BYTES / 10) })
+        }
+        await untilOnlyArchived('trail')
+      },
+      read: async () => await inIndexes(new RegExp(`${(await client.openStream('trail')).id}.*\\.keys`))
     },
     backups: {
       copy: async () => await catenary('backup backup'),
@@ -324,8 +338,9 @@ describe('erasing a record', () => {
     await catenary('stream erase users --record-key ada --now')
     await catenary('stream erase hooks --record-key ada --now')
     await catenary('stream erase letters --record-key ada --now')
+    await catenary('stream erase trail --record-key ada --now --no-tombstone')
     await Promise.all(
-      ['orders', 'chat', 'parcels', 'users', 'hooks', 'letters', 'invoices', 'orders.dead'].map(
+      ['orders', 'chat', 'parcels', 'users', 'hooks', 'letters', 'trail', 'invoices', 'orders.dead'].map(
         async name => {
           await erasedInCluster(await client.openStream(name))
         }

@@ -119,8 +119,8 @@ describe('a refused command', () => {
     expect(await catalog.tail()).to.include({ end })
   })
 
-  it('is one that would archive a table, whose history a pipeline can archive', async () => {
-    const table = await create('events', { keyIndex: true })
+  it('is one that would archive a compacted stream, whose history a pipeline can archive', async () => {
+    const table = await create('events', { compact: true })
     for (
       const line of ['alter events --archiving', 'alter events --archive-after 1h', 'create more --compact --archiving']
     ) {
@@ -129,7 +129,7 @@ describe('a refused command', () => {
     expect(await failureOf(client.cluster.archive.configureStream(table.id, { archive: true })))
       .to.be.instanceOf(InvalidArgumentError)
     expect((await client.listStreams()).map(({ name }) => name)).to.not.include('more')
-    expect((await run('stream alter events --no-key-index --archiving')).code).to.equal(0)
+    expect((await run('stream alter events --no-compact --archiving')).code).to.equal(0)
   })
 
   it('recommends a key index only for a stream that can get one', async () => {

@@ -392,23 +392,22 @@ describe('signed records', () => {
       })
     }
 
-    it('keep a Kafka producer from replaying a record from before compaction was turned on', async () => {
+    it("don't let a Kafka producer's replay set a key back for a reader with authors", async () => {
       const stream = await create({ requireSignatures: true, keyIndex: true })
       const { token } = await stream.append({ key: 'balance', value: '100', time: cluster.now() })
       const original = await stream.fetch(token)
       await stream.table().put('balance', '0')
 
-      expect(await produceAll(stream, [[original.data]])).to.deep.equal([KAFKA.invalidRecord])
+      expect(await produceAll(stream, [[original.data]])).to.deep.equal([KAFKA.none])
+      expect((await failureOf(stream.table().get('balance', { authors: [client.peerId] }))).name)
+        .to.equal('RejectedRecordError')
     })
 
-    it("keep a stream from getting a key index later, because it may have Kafka's replays", async () => {
+    it("let a stream get a key index later, but no compaction, because it may have Kafka's replays", async () => {
       const stream = await create({ requireSignatures: true })
-      for (const change of [{ keyIndex: true }, { compact: true }]) {
-        expect((await failureOf(stream.alter(change))).message).to.contain('because it requires signatures')
-      }
-      const indexed = await create({ requireSignatures: true, keyIndex: true })
 
-      expect((await indexed.alter({ compact: true })).compact).not.to.equal(undefined)
+      expect((await stream.alter({ keyIndex: true })).keyIndex).to.equal(true)
+      expect((await failureOf(stream.alter({ compact: true }))).message).to.contain('because it requires signatures')
     })
 
     it('keep a Kafka producer from replaying a compacted record that a pipeline has written', async () => {

@@ -45,16 +45,16 @@ export const REFUSALS: readonly Refusal[] = [
     error: /can't have a key index, because partitions were added.*catenary pipe/
   },
   {
-    label: 'shards',
+    label: 'history',
     of: ['archive'],
-    when: ({ isIndexed }) => isIndexed,
-    error: /can't be archived with a key index.*catenary pipe/
+    when: ({ isCompacted }) => isCompacted,
+    error: /can't be archived with compaction.*catenary pipe/
   },
   {
-    label: 'shards',
-    of: TABLE_OPERATIONS,
+    label: 'history',
+    of: ['compact', 'age'],
     when: ({ isArchived }) => isArchived,
-    error: /can't have a key index or be compacted, because it has archived segments.*catenary pipe/
+    error: /can't be compacted, because it has archived segments.*catenary pipe/
   },
   {
     label: 'replaced',

@@ -97,6 +97,48 @@ describe('a summary of key indexes', () => {
     expect(paths()).to.deep.equal([])
   })
 
+  describe('with a kept index', () => {
+    const files = (): string[] =>
+      storage.memory.paths.filter(path => path.startsWith('streams/')).map(path => path.split('.').at(-1)!).sort()
+
+    beforeEach(async () => {
+      await storage.remove(segment, { stream, number: 65 })
+      storage = await storage.reopen()
+      expect(files()).to.deep.equal(['keys', 'summary'])
+    })
+
+    it('loses erased hashes without the data, and remembers how far it has come', async () => {
+      await storage.eraseKeys(segment, 37, [{ from: 38, to: 39 }])
+      await storage.markKeysErased(stream, 12)
+      storage = await storage.reopen()
+
+      expect((await storage.searchSummary(summary, [7]))!(7)).to.deep.equal(pairs([ANY_HASH, 0], [7, 1]))
+      expect((await storage.searchKeys(segment, TAG, [7]))!(7)).to.deep.equal(pairs([7, 0]))
+      expect(await storage.keysErasedTo(stream)).to.equal(12)
+    })
+
+    it('gives way alone if the disk has no other room', async () => {
+      Object.assign(storage.memory, { room: () => ({ freeBytes: 0, totalBytes: 0 }) })
+      storage = await storage.reopen()
+
+      expect([await storage.giveWay(1), await storage.giveWay(1), files()]).to.deep.equal([true, false, ['keys']])
+    })
+
+    it('is removed with that index by a recovery of its segment, but not of a later one', async () => {
+      await storage.forgetStream(stream, 66)
+      expect(files()).to.deep.equal(['keys', 'summary'])
+      await storage.forgetStream(stream, 65)
+
+      expect([files(), [...storage.streamsWithKeptKeys]]).to.deep.equal([[], []])
+    })
+
+    it('is removed with that index when the segment returns to the node', async () => {
+      await storage.create(header)
+
+      expect(files()).to.deep.equal(['data'])
+    })
+  })
+
   it('has every hash of large and small indexes when it is built in many passes', async () => {
     const options = { disk: new MemoryDisk(), maps: new MapCache(), clock: systemClock }
     const indexes = new KeyFiles('.keys', options)

@@ -14,6 +14,10 @@ export interface ColdReader {
    * if the reader's quota doesn't allow that
    */
   readonly charge?: (bytes: number) => void
+  /** is called with the size in bytes of each request for chunks that this reader causes */
+  readonly onChunks?: (bytes: number) => void
+  /** true if the reader wants single blocks, so that nothing is read ahead for it @default false */
+  readonly isScattered?: boolean
   /** how long the reader waits for data from the archive, in ms @default 2_000 */
   readonly waitMs?: number | undefined
 }

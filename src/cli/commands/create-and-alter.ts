@@ -1,6 +1,6 @@
 /** The commands `stream create` and `stream alter`, which set a stream's settings. */
 import { decodeGenesis, isHashId, isStreamName, STREAM_NAME_WORDS } from '../../chain/index.js'
-import { tableNotArchived } from '../../features/archive/client/cluster-archive.js'
+import { compactedNotArchived } from '../../features/archive/client/cluster-archive.js'
 import { defineCommand } from '../command.js'
 import { isConfirmed } from '../output/confirm.js'
 import { settingsIn, withSettings } from '../options/setting-flags.js'
@@ -40,8 +40,8 @@ export const createCommand = defineCommand('create <name>', 'create a stream', {
     const { partitions = 1 } = settings
     return async ({ client, keyFile, terminal, output }) => {
       const options = { signal: terminal.interrupt }
-      if ((archiving === true || (archiveAfter ?? 0) > 0) && asksForKeyIndex(settings)) {
-        throw tableNotArchived(name)
+      if ((archiving === true || (archiveAfter ?? 0) > 0) && Boolean(settings.compact)) {
+        throw compactedNotArchived(name)
       }
       const resolved = await withPeerIds(settings, { client, terminal, output })
       const stream = await client.createStream(name, resolved, options)
@@ -80,13 +80,13 @@ export const alterCommand = defineCommand('alter <stream>', "change a stream's s
       const signal = terminal.interrupt
       const stream = await client.openStream(name, { signal })
       const change = await withPeerIds(settingsIn(flags, stream.settings.compact), { client, terminal, output })
-      const { partitions, keyIndex, indexedHeaders, compact, writers, readers, admins } = change
+      const { partitions, compact, writers, readers, admins } = change
       if (writers != null || readers != null || admins != null || partitions != null) {
         stream.checkWhole(partitions == null ? 'a list of peers' : '--partitions')
       }
       const wantsArchive = archiving === true || (archiveAfter ?? 0) > 0
-      if (wantsArchive && asksForKeyIndex(change)) {
-        throw tableNotArchived(stream.name)
+      if (wantsArchive && Boolean(change.compact)) {
+        throw compactedNotArchived(stream.name)
       }
       if (partitions != null) {
         await confirmGrowth(stream, { partitions, yes }, terminal, output)
@@ -94,10 +94,10 @@ export const alterCommand = defineCommand('alter <stream>', "change a stream's s
       if ((archiving ?? archiveAfter ?? keepLocal) != null && Object.keys(change).length > 0) {
         await stream.checkAlter(change, signal)
       }
-      if (wantsArchive && keyIndex === false && await stream.parts.first.compaction({ signal }) == null) {
+      if (wantsArchive && compact === false && await stream.parts.first.compaction({ signal }) == null) {
         stream.checkWhole('--archiving')
-        // The key index is removed first, because a stream that has one can't be archived.
-        await stream.alter({ keyIndex, indexedHeaders, compact }, { signal })
+        // Compaction is turned off first, because a stream that has it can't be archived.
+        await stream.alter({ compact }, { signal })
       }
       const rows = await configureArchive(client, stream, { archiving, archiveAfter, keepLocal }, signal)
       const settings = Object.keys(change).length === 0
@@ -109,12 +109,6 @@ export const alterCommand = defineCommand('alter <stream>', "change a stream's s
       await output.result({ stream: stream.id, settings }, facts.toString())
     }
 })
-
-function asksForKeyIndex (
-  { keyIndex, compact, indexedHeaders = [] }: Pick<StreamSettings, 'keyIndex' | 'compact' | 'indexedHeaders'>
-): boolean {
-  return keyIndex ?? (Boolean(compact) || indexedHeaders.length > 0)
-}
 
 /** Explains why a new stream has fewer copies than its replication. Returns an empty text if it has all of them. */
 async function describeShortage (client: Client, stream: Stream, signal: AbortSignal): Promise<string> {

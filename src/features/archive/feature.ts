@@ -1,6 +1,7 @@
 import { InvalidArgumentError } from '../../base/errors.js'
 import { served } from '../../node/served.js'
 import { masteredOwner } from '../../node/services/mastered-owner.js'
+import { changedSettings } from '../../node/services/stream-changes.js'
 import { sealForArchive } from './node/archive-roller.js'
 import { howToGet } from '../../protocols/find/service.js'
 import { ColdArchive } from './node/cold-archive.js'
@@ -34,8 +35,12 @@ export function archive (store: ObjectStore | undefined): Feature {
           discardCutOff: async request => await archiving.discard(request)
         })],
         rules: {
-          async change ({ stream, descriptor: { settings } }, asked, apply) {
-            if (asked.type === 'settings' && asked.change.keyIndex === true && settings.keyIndex !== true) {
+          async change ({ stream, descriptor }, asked, apply) {
+            const { settings } = descriptor
+            if (
+              asked.type === 'settings' && settings.compact == null &&
+              changedSettings(descriptor, asked.change).compact != null
+            ) {
               await checkNotArchived(core, stream, settings)
             }
             return await apply()
@@ -51,7 +56,7 @@ export function archive (store: ObjectStore | undefined): Feature {
   }
 }
 
-/** @throws {InvalidArgumentError} if the stream has archived segments: a key index needs them on the nodes */
+/** @throws {InvalidArgumentError} if the stream has archived segments: a compaction would have to read them all */
 async function checkNotArchived (
   { catalog, catalogStream, segments }: Core,
   stream: StreamId,
@@ -62,8 +67,8 @@ async function checkNotArchived (
   }
   if (catalog.archivedBelow(stream) > (segments.firstKept(stream)?.number ?? 0)) {
     throw new InvalidArgumentError(
-      `${catalog.nameOf(stream)} can't have a key index or be compacted, because it has archived segments. ${
-        howToGet('--key-index', settings, false)
+      `${catalog.nameOf(stream)} can't be compacted, because it has archived segments. ${
+        howToGet('--compact', settings, false)
       }`
     )
   }

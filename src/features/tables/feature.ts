@@ -5,6 +5,7 @@ import { CompactionVoter } from './node/compaction/compaction-voter.js'
 import { Compactor } from './node/compaction/compactor.js'
 import { companionAllowance, passReplicationOn, tendCompanion } from './node/compaction/companion.js'
 import { NodeFindService } from './node/keys/find-service.js'
+import { KeptIndexes } from './node/keys/kept-indexes.js'
 import { KeyConditions } from './node/keys/key-conditions.js'
 import { KeyIndexer } from './node/keys/key-indexer.js'
 import { KeySearch } from './node/keys/key-search.js'
@@ -17,13 +18,14 @@ export const tables: Feature = {
   name: 'tables',
   create (core) {
     const keyIndexer = new KeyIndexer(core)
-    const keySearch = new KeySearch({ ...core, keyIndexer })
+    const keptIndexes = new KeptIndexes({ ...core, keyIndexer })
+    const keySearch = new KeySearch({ ...core, keyIndexer, keptIndexes })
     const conditions = new KeyConditions({ ...core, keyIndexer, keySearch })
     const voter = new CompactionVoter(core)
     const compactor = new Compactor({ ...core, voter })
 
     return {
-      services: [keyIndexer, voter, compactor],
+      services: [keyIndexer, keptIndexes, voter, compactor],
       protocols: [
         served(FIND, new NodeFindService({ ...core, keySearch })),
         served(COMPACTION, {
@@ -63,11 +65,11 @@ export const tables: Feature = {
           }
           return {}
         },
-        appendIf: async (owner, request) => await conditions.append(owner, request)
+        appendIf: async (owner, request, caller) => await conditions.append(owner, request, caller)
       },
-      // The core erases survivors, key indexes and their summaries together with their segments.
-      // Survivors are in the segments of a companion, which the core erases like any others.
-      copies: 'none',
+      // The core erases survivors, key indexes and their summaries together with their segments. That leaves the
+      // indexes of archived segments.
+      copies: keptIndexes,
       // Key indexes, summaries and survivors have nothing that must outlast their records. The storage removes a
       // summary before any of its segments.
       losses: { records: 'unaffected', durability: 'unaffected', stream: 'unaffected' }

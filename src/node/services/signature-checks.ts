@@ -60,16 +60,15 @@ export function checkSigningTimes (frames: readonly Frame[], partition: StreamId
 
 /**
  * Checks that a gateway's client can't set a key back by replaying another author's record. Once a compaction has
- * removed the original, readers can't recognize the copy. So the master must recognize it, by its signed id. That
- * applies to every stream with a key index, because its compaction can be turned on at any time.
+ * removed the original, readers can't recognize the copy. So the master must recognize it, by its signed id.
  *
- * @throws {MalformedRecordError} if the stream has a key index, and would accept one of the records a second time
+ * @throws {MalformedRecordError} if the stream is compacted, and would accept one of the records a second time
  */
 export function checkReplayProtection (records: Iterable<Uint8Array>, settings: Settings): void {
-  if (settings.keyIndex !== true) {
+  if (settings.compact == null) {
     return
   }
-  const reason = 'a replayed record could set a key back in this stream, which has a key index and requires signatures'
+  const reason = 'a replayed record could set a key back in this stream, which is compacted and requires signatures'
   if (idWindowMsOf(settings) < SIGNATURE_VALID_MS) {
     const minutes = SIGNATURE_VALID_MS / 60_000
     const remedy = `Use Catenary's own client, or a stream whose id window has at least ${minutes} minutes`

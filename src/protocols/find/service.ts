@@ -69,7 +69,10 @@ export function howToGet (flag: string, settings: Settings, mayAlter?: boolean):
     return `It holds bytes, which have no keys. Create a stream for records: catenary stream create NEW ${flag}`
   }
   if (mayAlter == null) {
-    return `Copy it into a stream with the setting: ${copy}. Unless it has archived segments, has added partitions or requires signatures, it can also get the setting itself: ${alter}`
+    const obstacles = flag === '--compact'
+      ? 'has archived segments, has added partitions or requires signatures'
+      : 'has added partitions'
+    return `Copy it into a stream with the setting: ${copy}. Unless it ${obstacles}, it can also get the setting itself: ${alter}`
   }
 
   return mayAlter

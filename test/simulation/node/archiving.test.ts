@@ -90,7 +90,7 @@ describe('nodes with an archive', () => {
       await cluster.until(cluster.archive.flush(onlyGiven({ stream })))
     expect(await refusal(cluster.archive.flush())).to.contain('the archive is disabled')
     await enable()
-    const prices = await cluster.until(cluster.operator.createStream('prices', { keyIndex: true }))
+    const prices = await cluster.until(cluster.operator.createStream('prices', { compact: true }))
     expect(await refusal(cluster.archive.flush({ stream: prices.id }))).to.contain('prices is never archived')
     await fill(2)
 
@@ -166,14 +166,13 @@ describe('nodes with an archive', () => {
       [5, 6, 7, 8],
       [8]
     ])
-    expect(await refusal(orders.alter({ keyIndex: true }))).to.contain('it has archived segments')
   })
 
-  it("don't archive streams with a key index, or internal ones", async () => {
+  it("don't archive compacted streams, or internal ones", async () => {
     await start()
     await enable()
     const table = await cluster.until(
-      cluster.operator.createStream('table', { keyIndex: true, segmentBytes: SEGMENT_BYTES })
+      cluster.operator.createStream('table', { compact: true, segmentBytes: SEGMENT_BYTES })
     )
     await cluster.until(orders.group('billing').create())
     for (let count = 0; count < 30; count++) {

@@ -248,6 +248,9 @@ export class ArchiveCache {
    * so this also works for readers that send a new request for each range of blocks, as Kafka's consumers do.
    */
   readAhead (archived: ArchivedSegment, index: number, reader: ColdReader): void {
+    if (reader.isScattered === true) {
+      return
+    }
     const has = (index: number): boolean => this.#has(archived, index)
     let behind = 0
     while (behind < REQUEST_CHUNKS_MAX && has(index - behind - 1)) {
@@ -295,8 +298,10 @@ export class ArchiveCache {
   /** Loads consecutive chunks with one request, and returns the first one. */
   async #request (archived: ArchivedSegment, from: number, count: number, reader: ColdReader): Promise<ProvenChunk> {
     const loading = this.#inTurn(reader, async () => {
-      await this.#pace(archived.chunks.slice(from, from + count).reduce((sum, { length }) => sum + length, 0))
+      const bytes = archived.chunks.slice(from, from + count).reduce((sum, { length }) => sum + length, 0)
+      await this.#pace(bytes)
       const chunks = await this.#read(archived, from, count)
+      reader.onChunks?.(bytes)
       for (const chunk of chunks) {
         this.#chunks.set(chunkNameOf(archived, chunk.index), chunk)
       }

@@ -141,7 +141,7 @@ export async function archivedPartOf (
   const end = needs === 'nothing' && !isLocked ? last - 1 : last
   const missing: HeightRange[] = []
   let below = first
-  if (source.numbered(last)?.segment === segment.segment && settings.keyIndex !== true && compacted == null) {
+  if (source.numbered(last)?.segment === segment.segment && settings.compact == null && compacted == null) {
     for (let number = first; number < end; number++) {
       if (await source.has(number)) {
         below = number + 1

@@ -18,23 +18,19 @@ const UNLIMITED_MS = 100 * 365 * 86_400_000
 export const ARCHIVE_CONFIGS: readonly string[] = [ENABLE, LOCAL_MS]
 
 /** @throws {KafkaError} if the configs ask for an archive that the topic can't have */
-export function checkArchiveConfigs (
-  { archive }: Pick<CatalogActor, 'archive'>,
-  configs: Configs,
-  hasKeyIndex = false
-): void {
-  const obstacle = obstacleToArchiving(archive.enabled, cleanupOf(configs).includes('compact') || hasKeyIndex)
+export function checkArchiveConfigs ({ archive }: Pick<CatalogActor, 'archive'>, configs: Configs): void {
+  const obstacle = obstacleToArchiving(archive.enabled, cleanupOf(configs).includes('compact'))
   if (obstacle != null && configs.get(ENABLE)?.toLowerCase() === 'true') {
     throw new KafkaError(KAFKA.invalidConfig, `${ENABLE} can't be true, because ${obstacle}`)
   }
 }
 
-function obstacleToArchiving (hasArchive: boolean, hasKeyIndex: boolean): string | undefined {
+function obstacleToArchiving (hasArchive: boolean, isCompacted: boolean): string | undefined {
   if (!hasArchive) {
     return 'the cluster has no archive. An operator enables one with: catenary archive enable'
   }
-  if (hasKeyIndex) {
-    return 'compacted topics are not archived, and neither are others with a key index. Copy it into another topic'
+  if (isCompacted) {
+    return 'compacted topics are not archived. Copy it into another topic'
   }
 
   return undefined
@@ -89,10 +85,10 @@ export function withArchiveConfigs (
   described: readonly DescribedConfig[],
   { archive }: Pick<CatalogActor, 'archive'>,
   { archiving }: Partial<NamedStream>,
-  { keyIndex }: Settings
+  { compact }: Settings
 ): DescribedConfig[] {
   const localMs = archiving?.keepLocalMs ?? archive.keepLocalMs
-  const isEnabled = archiving?.isOff !== true && keyIndex !== true
+  const isEnabled = archiving?.isOff !== true && compact == null
   const isInEffect = ({ name, value }: DescribedConfig): boolean =>
     name === ENABLE ? value?.toLowerCase() === `${isEnabled}` : keepLocalMsOf(Number(value)) === archiving?.keepLocalMs
   const actual = new Map<string, readonly [value: unknown, isSet: boolean]>([

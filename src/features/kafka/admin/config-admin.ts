@@ -364,8 +364,7 @@ export class ConfigAdmin {
       return opened
     }
     if (replacesAll || [...ARCHIVE_CONFIGS, 'cleanup.policy'].some(name => named.includes(name))) {
-      const { keyIndex = false } = (await partition()).settings
-      checkArchiveConfigs(catalog, configs, keyIndex && !cleanupOf(stored).includes('compact'))
+      checkArchiveConfigs(catalog, configs)
     }
     const isNamed = (names: readonly string[]): boolean =>
       replacesAll || changes.some(({ name }) => names.includes(name))

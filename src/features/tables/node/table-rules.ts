@@ -4,7 +4,7 @@ import { howToGet } from '../../../protocols/find/service.js'
 import { hasGrown } from '../../../cluster/state/partitions.js'
 import { changedSettings, hasData } from '../../../node/services/stream-changes.js'
 import type { SegmentOwner } from '../../../actors/shard/segment-owner.js'
-import type { Descriptor, StreamId } from '../../../chain/index.js'
+import type { Descriptor, Settings, StreamId } from '../../../chain/index.js'
 import type { Partition } from '../../../client/partition.js'
 import type { Core } from '../../../node/feature.js'
 import type { SettingsChange } from '../../../protocols/admin/service.js'
@@ -16,16 +16,23 @@ export interface KeyIndexObstacles {
   readonly heads: Pick<Core['heads'], 'isLocked'>
 }
 
-/**
- * Returns true if a stream can still get a key index. It can't if it is locked, if it requires signatures, if
- * partitions were added to it, or if any of its partitions was ever archived.
- */
+/** Returns true if a stream can still get a key index. It can't if it is locked, or if partitions were added to it. */
 export function mayGetKeyIndex ({ catalog, heads }: KeyIndexObstacles, stream: StreamId): boolean {
   const named = catalog.byStream(stream)
 
-  return named != null && !heads.isLocked(stream) && named.genesis.descriptor.settings.requireSignatures !== true &&
-    !hasGrown(catalog.allStreams, named) &&
-    catalog.partitionsOf(named.genesis.partitionOf ?? stream).every(one => catalog.archivedBelow(one.stream) === 0)
+  return named != null && !heads.isLocked(stream) && !hasGrown(catalog.allStreams, named)
+}
+
+/**
+ * Returns true if a stream can still get compaction. Besides a key index, that needs erasable records, no required
+ * signatures, and no partition that was ever archived.
+ */
+export function mayGetCompaction (obstacles: KeyIndexObstacles, stream: StreamId, settings: Settings): boolean {
+  const { catalog } = obstacles
+  const partitions = catalog.partitionsOf(catalog.byStream(stream)?.genesis.partitionOf ?? stream)
+
+  return mayGetKeyIndex(obstacles, stream) && settings.erasable === true && settings.requireSignatures !== true &&
+    partitions.every(one => catalog.archivedBelow(one.stream) === 0)
 }
 
 /** @throws {InvalidArgumentError} if the stream can't get the key index or the compaction that the change asks for */
@@ -44,10 +51,10 @@ export async function checkTableSettings (
     )
   }
   const settings = changedSettings(descriptor, change)
-  if (settings.requireSignatures === true && settings.keyIndex === true && descriptor.settings.keyIndex !== true) {
+  if (settings.requireSignatures === true && settings.compact != null && descriptor.settings.compact == null) {
     throw new InvalidArgumentError(
-      `${settings.name} can't get a key index, because it requires signatures, and has accepted records that a Kafka producer could replay. ${
-        howToGet('--key-index', settings, false)
+      `${settings.name} can't be compacted, because it requires signatures, and has accepted records that a Kafka producer could replay. ${
+        howToGet('--compact', settings, false)
       }`
     )
   }

@@ -17,7 +17,7 @@ import { askToTend } from '../../client/compaction.js'
 import { ShardSelection } from '../../../../actors/runtime/shard-selection.js'
 import type { SegmentList } from '../../../../actors/sealed/segment-list.js'
 import { howToGet } from '../../../../protocols/find/service.js'
-import { mayGetKeyIndex } from '../table-rules.js'
+import { mayGetCompaction } from '../table-rules.js'
 import type { KeyIndexObstacles } from '../table-rules.js'
 import type { ShardManager } from '../../../../actors/lifecycle/shard-manager.js'
 import type { ClockCheck } from '../../../../actors/maintenance/clock-check.js'
@@ -147,10 +147,10 @@ export class Compactor extends Job {
     charge: (name: string) => void
   ): Promise<CompactionResult | undefined> {
     const { settings } = owner.descriptor
-    const { name, compact, erasable } = settings
+    const { name, compact } = settings
     checkAllowed(name, 'compaction')
     if (compact == null) {
-      const mayAlter = erasable === true && (settings.keyIndex === true || mayGetKeyIndex(this.#options, owner.stream))
+      const mayAlter = mayGetCompaction(this.#options, owner.stream, settings)
       throw new InvalidArgumentError(`${name} is not a compacted stream. ${howToGet('--compact', settings, mayAlter)}`)
     }
     const { results, waiting } = this.#progressOf(owner.stream)

@@ -3,6 +3,7 @@ import { withTimeout } from '../../../../base/deadline.js'
 import { InvalidArgumentError, SelectorConflictError, TrimmedError } from '../../../../base/errors.js'
 import { firstKeptBy, partitionCountOf, recoveryAround, wholeNameOf } from '../../../../chain/index.js'
 import { whyNotIndexed } from '../../../../protocols/find/service.js'
+import { isArchiveFailure } from './archive-loads.js'
 import { checkTermCount } from './check-term-count.js'
 import type { SegmentOwner } from '../../../../actors/shard/segment-owner.js'
 import type { Clock } from '../../../../base/clock.js'
@@ -34,22 +35,26 @@ interface SearchedCondition extends SelectorCondition {
   searchedTo: Height
   /** the height of a matching record among them */
   match?: Height | undefined
+  /** why a candidate couldn't be loaded from the archive. Only this condition fails then */
+  failure?: CatenaryError
 }
 
 export class SelectorChecks {
   readonly #options: SelectorChecksOptions
+  readonly #caller: string
   readonly #conditions: readonly SearchedCondition[]
   /** the stream's recoveries, once they are looked up, and the number of heights that they have skipped */
   #recovered: { readonly gaps: number, readonly recoveries: readonly Recovery[] } = { gaps: 0, recoveries: [] }
 
   /** @throws {InvalidArgumentError} if the conditions are too large, or one names no record of the frame */
-  constructor ({ frame, ifNone = [] }: AppendRequest, options: SelectorChecksOptions) {
+  constructor ({ frame, ifNone = [] }: AppendRequest, caller: string, options: SelectorChecksOptions) {
     checkTermCount(ifNone.flatMap(({ selector }) => selector))
     const stray = ifNone.find(({ index }) => index >= frame.count)
     if (stray != null) {
       throw new InvalidArgumentError(`ifNone names record ${stray.index}, but the frame's last is ${frame.count - 1}`)
     }
     this.#options = options
+    this.#caller = caller
     this.#conditions = ifNone.map(({ index, selector, from }) => ({ index, selector, from, searchedTo: from }))
   }
 
@@ -64,7 +69,7 @@ export class SelectorChecks {
     let misses = 0
     for (const condition of this.#conditions) {
       const { index, selector, from, searchedTo } = condition
-      const refusal = whyInvalid(condition, owner) ?? this.#knownConflict(condition)
+      const refusal = whyInvalid(condition, owner) ?? this.#knownConflict(condition) ?? condition.failure
       if (refusal != null) {
         failed.set(index, refusal)
         continue
@@ -95,10 +100,17 @@ export class SelectorChecks {
   /** Searches the committed records below a height. If a trim removes some meanwhile, the next check fails. */
   async #search ({ stream }: SegmentOwner, condition: SearchedCondition, to: Height): Promise<void> {
     const { selector, searchedTo: from } = condition
-    const query = { stream, selector, from, to, limit: 1, newestFirst: true, isForwarded: false }
-    const { records } = await this.#options.keySearch.find(query)
-    condition.match = records[0]?.height
-    condition.searchedTo = Math.max(from, to)
+    const query = { stream, selector, from, to, limit: 1, newestFirst: true, isForwarded: false, caller: this.#caller }
+    try {
+      const { records } = await this.#options.keySearch.find(query)
+      condition.match = records[0]?.height
+      condition.searchedTo = Math.max(from, to)
+    } catch (err) {
+      if (!isArchiveFailure(err)) {
+        throw err
+      }
+      condition.failure = err
+    }
   }
 
   async #lookUpRecoveries ({ stream, descriptor }: SegmentOwner, gaps: number): Promise<void> {

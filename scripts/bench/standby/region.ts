@@ -51,17 +51,18 @@ export class Region {
     this.#access = ['--peer', join(data, CLUSTER_FILE), '--key', keyFile]
   }
 
-  static async found (data: string): Promise<Region> {
+  /** @param settings - further options of each node */
+  static async found (data: string, settings: readonly string[] = []): Promise<Region> {
     await initCluster(data, { nodes: 3 })
 
-    return new Region(await startTestnet({ data }), data, join(data, OPERATOR_KEY_FILE))
+    return new Region(await startTestnet({ data, settings: () => settings }), data, join(data, OPERATOR_KEY_FILE))
   }
 
   /** Starts the nodes of another region with a backup's catalog. Their streams still have to be restored. */
-  async successor (data: string, backup: string): Promise<Region> {
+  async successor (data: string, backup: string, settings: readonly string[] = []): Promise<Region> {
     await catenary('cluster', 'init', data, '--restore', backup, '--key', this.#keyFile, '--nodes', '3')
 
-    return new Region(await startTestnet({ data }), data, this.#keyFile)
+    return new Region(await startTestnet({ data, settings: () => settings }), data, this.#keyFile)
   }
 
   async connect (): Promise<Client> {

@@ -22,8 +22,8 @@ const LEAVING = 4
 /** A stream with n copies moves from the first n of these nodes to the first n of `AFTER`. */
 const BEFORE = [SOURCE, 2, 1]
 const AFTER = [LEAVING, 0, 1]
-/** A step is a message, a timer or a disk operation. The source takes about 35 to move a stream with one copy. */
-const STEPS_MAX = 60
+/** A step is a message, a timer or a disk operation. The source takes about 50 to move a stream with one copy. */
+const STEPS_MAX = 75
 /** how long a write may take while a node is frozen, in ms */
 const WRITE_MS = 2_000
 /** how long a move may take to continue after the node has woken up, in ms */
@@ -289,7 +289,7 @@ describe('the removal of a node while a stream moves there, and any node freezes
   const base = { copies: 1, steps: 0, wakes: 'before the removal', ...timely, force: false } as const
   const traps: Array<[Bug, Plan]> = [
     ['no drain', { ...base, frozen: LEAVING, copies: 2, force: true }],
-    ['no unknown ends', { ...base, frozen: SOURCE, steps: 30 }],
+    ['no unknown ends', { ...base, frozen: SOURCE, steps: 45 }],
     ['no barrier', { ...base, frozen: LEAVING, steps: -1, isSourceBehind: true, areVotesLate: true }]
   ]
   for (const [bug, trap] of traps) {

@@ -204,6 +204,60 @@ describe('a recorded restore', () => {
     expect(await textsOf('orders')).to.deep.equal(['one', 'two'])
   })
 
+  for (const [own, other] of [[1, 2], [2, 1]] as const) {
+    for (const isFinished of [false, true]) {
+      const done = isFinished ? 'restored' : 'chosen'
+
+      it(`neither takes nor reports run ${own}, if another restore has ${done} run ${other} meanwhile`, async () => {
+        await replace(own)
+        const onPlan = async (): Promise<void> => {
+          await restoreUntil(isFinished ? Infinity : 1, { streams: ['orders'], run: other })
+        }
+        const report = await restore(client, BACKUP, { streams: ['orders'], onPlan })
+        expect(namesIn(report)).not.to.include('orders')
+        expect(report.skipped.find(({ name }) => name === 'orders')?.reason).to.include('has chosen another run')
+
+        expect((await restore(client, BACKUP)).skipped).to.deep.equal([])
+        expect(await textsOf('orders')).to.deep.equal(['one', 'two', 'three'].slice(0, other + 1))
+        expect(await client.recoveriesOf('orders')).to.have.length(1)
+      })
+    }
+  }
+
+  for (const step of [1, Infinity]) {
+    it(`does not report a locked run, if another restore has taken an open one up to step ${step}`, async () => {
+      await (await client.openStream('orders')).lock()
+      await backup(client, BACKUP)
+      await replace()
+      const onPlan = async (): Promise<void> => {
+        await restoreUntil(step, { streams: ['orders'], run: 1 })
+      }
+      const { skipped } = await restore(client, BACKUP, { streams: ['orders'], onPlan })
+
+      expect(skipped.map(({ name }) => name)).to.include('orders')
+    })
+  }
+
+  it('asks for a backup if it was killed just before its own, and adds no run', async () => {
+    await replace()
+    const before = new Map(store.objects)
+    await restore(client, BACKUP)
+    store.objects.clear()
+    before.forEach((object, key) => store.objects.set(key, object))
+    const { code, stderr } = await runCommand(cluster, ['restore', BACKUP])
+
+    expect([code, await runNumbers()]).to.deep.equal([0, [1, 2]])
+    expect(stderr).to.include('nothing to do').and.include('back up the cluster soon')
+  })
+
+  it('passes over a run that may have parts of transactions', async () => {
+    const key = 'runs/000002.json'
+    await store.put(key, encodeManifest({ ...decodeManifest((await store.get(key))!, key), torn: 'no pause' }))
+    await replace()
+
+    expect(await restore(client, BACKUP)).to.deep.include({ run: 1 })
+  })
+
   it('restores nothing if the backup lacks the recorded run, or has other bytes for it', async () => {
     await replace(1)
     const key = 'runs/000001.json'
@@ -235,7 +289,7 @@ describe('a recorded restore', () => {
     await replace()
     const refused = await runCommand(cluster, ['restore', BACKUP, '--archive', ARCHIVE])
     expect(refused.code).to.equal(1)
-    expect(refused.stderr).to.include('orders has 2 later records').and.include('--accept-loss')
+    expect(refused.stderr).to.match(/--accept-loss.*\norders has 2 later records.*\n +catenary read .* --id \S+\n$/)
 
     const { stderr } = await runCommand(cluster, ['restore', BACKUP, '--archive', ARCHIVE, '--accept-loss'])
     await append('orders', 'new', 'newer', 'newest')
@@ -243,6 +297,32 @@ describe('a recorded restore', () => {
     const [line] = /catenary read .*/.exec(stderr)!
     expect([await runPipeline(line), await runPipeline(line)]).to.deep.equal([0, 0])
     expect(await textsOf('orders')).to.deep.equal(['one', 'two', 'three', 'new', 'newer', 'newest', 'four', 'five'])
+  })
+
+  it('prints such a command for a run that ends with a recovery', async () => {
+    await replace()
+    await restore(client, BACKUP, WITH_ARCHIVE)
+    await client.cluster.archive.discard((await client.openStream('orders')).id)
+    await append('orders', 'six')
+    await replace()
+    const { leftOut } = await restore(client, BACKUP, WITH_ARCHIVE)
+
+    expect(leftOut.map(({ name, records }) => [name, records])).to.deep.equal([['orders', 1]])
+    expect(await runPipeline(leftOut[0]!.command)).to.equal(0)
+    expect(await textsOf('orders')).to.deep.equal(['one', 'two', 'three', 'six'])
+  })
+
+  it('names commands that read the run of intact streams, also with partitions', async () => {
+    const wide = await client.createStream('wide', { content: 'records', partitions: 2 })
+    await wide.append({ value: 'first' }, { partition: 0 })
+    await backup(client, BACKUP)
+    const { stderr } = await runCommand(cluster, ['restore', BACKUP, '--stream', 'wide', '--stream', 'closed'])
+    const outputs: string[] = []
+    for (const [, command] of stderr.matchAll(/catenary (read .*)/g)) {
+      outputs.push((await runCommand(cluster, command!.split(' '))).stdout)
+    }
+
+    expect(outputs).to.deep.equal(['first\n', 'one\ntwo\n'])
   })
 
   it('prints such commands for partitions, streams of bytes, and streams that need signatures', async () => {

@@ -117,6 +117,8 @@ export interface SigningOptions {
    * @default true if the signer is one of the client's `trustKeys`
    */
   readonly isNewKey?: boolean | undefined
+  /** the hash of the run that a restore has taken. The recovery is refused unless the stream waits for that run */
+  readonly run?: RecordedRun['hash'] | undefined
 }
 
 /** A segment that a backup is about to copy. */
@@ -191,7 +193,7 @@ export class Recoverer {
       throw new InvalidArgumentError(
         `${name} has lost most shards of its last segment${
           cut.dissenters?.length ? ', or a faulty master has made them differ' : ''
-        }, and any blocks that they had from height ${cut.height} on. To continue without those, pass acceptLoss (--accept-loss on the command line)`
+        }, and any blocks that they had from height ${cut.height} on. To continue without those, pass acceptLoss (--accept-loss on the command line). If a backup has them, run catenary restore instead, because they can't return after this recovery`
       )
     }
     const { recovery, isNew } = await this.carryOut(plan, [], options, signal)
@@ -219,7 +221,7 @@ export class Recoverer {
     if (signed == null) {
       try {
         signed = await this.sign(plan, options, signal)
-        await this.record(plan, signed, signal)
+        await this.record({ ...plan, run: options.run }, signed, signal)
       } catch (err) {
         // A concurrent call may have recorded a recovery first. In that case, a new plan completes that recovery.
         const survey = await this.survey(plan.stream, signal).catch(() => plan)
@@ -429,15 +431,16 @@ export class Recoverer {
   /**
    * Records a signed recovery in the catalog.
    *
-   * @throws {InvalidArgumentError} if the stream has had another recovery since `survey` was called
+   * @throws {InvalidArgumentError} if the stream has had another recovery since `survey` was called, or doesn't
+   *   wait for `run`
    */
   async record (
-    { listed }: Pick<Survey, 'listed'>,
+    { listed, run }: Pick<Survey, 'listed'> & Pick<SigningOptions, 'run'>,
     { seal }: SignedRecovery,
     signal: AbortSignal
   ): Promise<void> {
     const certificate = encodeCertificate(seal.certificate)
-    const streams = [{ sealFrame: seal.frameBytes, certificate, previous: idOf(listed) }]
+    const streams = [{ sealFrame: seal.frameBytes, certificate, previous: idOf(listed), run }]
     await this.#catalog.command({ streamsRecovered: { streams } }, signal)
   }
 
@@ -471,8 +474,8 @@ export class Recoverer {
   }
 
   /** Records that a locked stream no longer waits for its restore. Any other stream stops waiting with its recovery. */
-  async recordRestored (stream: StreamId, signal: AbortSignal): Promise<void> {
-    await this.#catalog.command({ lockedStreamRestored: { streamId: stream } }, signal)
+  async recordRestored ({ stream, listed }: Survey, run: RecordedRun['hash'], signal: AbortSignal): Promise<void> {
+    await this.#catalog.command({ lockedStreamRestored: { streamId: stream, previous: idOf(listed), run } }, signal)
   }
 
   /**

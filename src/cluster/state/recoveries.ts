@@ -68,6 +68,21 @@ export const recoveries: CatalogModule<Recoveries> = {
           lowerArchivedBelow(context.part(streams), stream, number)
         }
       }
+    },
+
+    /** It also succeeds if the stream no longer waits, because a concurrent restore may have sent the same command. */
+    lockedStreamRestored: (part, { streamId, previous, run }, { author, cluster, timestamp, part: partOf }) => {
+      if (!isOperator(partOf(access), author, timestamp)) {
+        return new NotAllowedError(author, 'restore streams of', `cluster ${cluster}`, 'operate')
+      }
+      const awaited = partOf(restores).get(streamId)?.hash ?? run
+      if (awaited !== run || previous !== part.get(streamId)?.last.recovery.id) {
+        return overtaken(partOf(streams).byId.get(streamId)?.name ?? streamId)
+      }
+
+      return () => {
+        partOf(restores).delete(streamId)
+      }
     }
   },
 
@@ -122,6 +137,9 @@ function checked (part: Recoveries, recovered: StreamRecovered, context: ApplyCo
       `${named.name} has had another recovery in the meantime. Repeat the command to continue with that one`
     )
   }
+  if (recovered.run != null && recovered.run !== context.part(restores).get(stream)?.hash) {
+    return overtaken(named.name)
+  }
   if (before != null && resumeAt <= before.resumeAt) {
     return new InvalidArgumentError(
       `${named.name} would continue at height ${resumeAt}, but its last recovery has used the heights from ${before.resumeAt}. Check this machine's clock, or skip more heights`
@@ -138,8 +156,15 @@ function checked (part: Recoveries, recovered: StreamRecovered, context: ApplyCo
   return sealed
 }
 
+/** Returns the error of a restore whose run is no longer the one that a stream waits for. */
+export function overtaken (name: string): InvalidArgumentError {
+  return new InvalidArgumentError(
+    `Another command has chosen another run for ${name} in the meantime. To finish that restore, run this one without --run`
+  )
+}
+
 /** @throws {CatenaryError} unless the two are a recovery's seal and its certificate */
-function sealedRecoveryOf ({ sealFrame, certificate }: Omit<StreamRecovered, 'previous'>): SealedRecovery {
+function sealedRecoveryOf ({ sealFrame, certificate }: Omit<StreamRecovered, 'previous' | 'run'>): SealedRecovery {
   // copies, because they may be views of a whole frame
   const seal = { frameBytes: Uint8Array.from(sealFrame), certificate: decodeCertificate(Uint8Array.from(certificate)) }
   checkCertifiedFrame(parseFrame(seal.frameBytes), seal.certificate)

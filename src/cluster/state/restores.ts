@@ -9,7 +9,7 @@ import { access } from './access.js'
 import { sorted } from './catalog-module.js'
 import type { StreamId } from '../../chain/index.js'
 import type { RecordedRun } from '../../chain/pb/descriptor.pb.js'
-import type { ApplyContext, CatalogModule } from './catalog-module.js'
+import type { CatalogModule } from './catalog-module.js'
 
 export type Restores = Map<StreamId, RecordedRun>
 
@@ -20,35 +20,25 @@ export const restores: CatalogModule<Restores> = {
   start: () => new Map(),
 
   commands: {
-    runChosen: (part, { streams, run }, context) => {
+    runChosen: (part, { streams, run }, { author, cluster, timestamp, part: partOf }) => {
+      if (!isOperator(partOf(access), author, timestamp)) {
+        return new NotAllowedError(author, 'restore streams of', `cluster ${cluster}`, 'operate')
+      }
       const restored = streams.find(stream => !part.has(stream))
-      const wrong = checkMayRestore(context)
-      if (wrong == null && restored != null) {
+      if (restored != null) {
         return new InvalidArgumentError(`Stream ${restored} no longer waits for a restore, so its run can't be changed`)
       }
 
-      return wrong ?? (() => {
+      return () => {
         streams.forEach(stream => part.set(stream, run))
-      })
-    },
-
-    /** It also succeeds if the stream no longer waits, because a concurrent restore may have sent the same command. */
-    lockedStreamRestored: (part, { streamId }, context) =>
-      checkMayRestore(context) ?? (() => {
-        part.delete(streamId)
-      })
+      }
+    }
   },
 
   encode: part =>
     PbRestoresPart.encode({ streams: sorted([...part].map(([streamId, run]) => [streamId, { streamId, run }])) }),
 
   decode: bytes => new Map(PbRestoresPart.decode(bytes).streams.map(({ streamId, run }) => [streamId, run]))
-}
-
-function checkMayRestore ({ author, cluster, timestamp, part }: ApplyContext): NotAllowedError | undefined {
-  return isOperator(part(access), author, timestamp)
-    ? undefined
-    : new NotAllowedError(author, 'restore streams of', `cluster ${cluster}`, 'operate')
 }
 
 /** Lets all streams except the catalog wait for a run, after the cluster was restored. */

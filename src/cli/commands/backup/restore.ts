@@ -11,9 +11,11 @@ import { formatCount, formatSize } from '../../syntax/sizes.js'
 import { UsageError } from '../../syntax/usage-error.js'
 import { directoryArgument, rateOption, runOption } from './backup.js'
 import { onlyGiven } from '../../../base/undefined-options.js'
-import { describeLeftOut } from '../../../features/backup/restore/plan.js'
+import { LaterRecordsError } from '../../../features/backup/restore/later-records.js'
+import { UnfinishedError } from '../../output/unfinished-error.js'
 import type {
   FormerLists,
+  LaterRecords,
   PlannedStream,
   RestorePlan,
   RestoreReport,
@@ -129,7 +131,11 @@ export const command = defineCommand(
               progress.update(streams, of, { read: formatSize(bytes) })
             }
           })
-        ).finally(() => {
+        ).catch((err: unknown) => {
+          throw err instanceof LaterRecordsError
+            ? new UnfinishedError(err, describeLeftOut(err.leftOut), { leftOut: err.leftOut })
+            : err
+        }).finally(() => {
           progress.stop()
         })
         await output.summary({
@@ -229,6 +235,17 @@ function describeFormerLists ({ name, writers, readers, admins }: FormerLists): 
   ]
 }
 
+/** Returns lines that count the records which stay in the archive, with the commands that append them again. */
+function describeLeftOut (leftOut: readonly LaterRecords[]): string[] {
+  return leftOut.flatMap(({ name, isRestored, records, command }) => {
+    const advice = isRestored ? 'After the restore,' : 'The restored cluster lacks it, so first create it. Then'
+    return [
+      `${name} has ${formatCount(records, 'later record')}, which the archive keeps. ${advice} append them with:`,
+      `  ${command}`
+    ]
+  })
+}
+
 function describeTorn ({ run, torn }: Pick<RestorePlan, 'run' | 'torn'>): string[] {
   return torn == null ? [] : [
     `Run ${run} is incomplete: it may have parts of transactions, because ${torn.reason}. ${
@@ -239,10 +256,8 @@ function describeTorn ({ run, torn }: Pick<RestorePlan, 'run' | 'torn'>): string
 
 /** Returns the lines that describe the result of a restore. */
 function describeReport ({ run, moment, streams, skipped, backup }: RestoreReport): string[] {
-  if (streams.length === 0) {
-    return [
-      skipped.length === 0 ? 'nothing to do: no stream waits for a restore or is damaged' : 'nothing was restored'
-    ]
+  if (streams.length === 0 && skipped.length > 0) {
+    return ['nothing was restored']
   }
   const restored = streams.filter(({ action }) => action === 'restore' || action === 'return')
   const repaired = streams.filter(stream => !restored.includes(stream))
@@ -250,6 +265,7 @@ function describeReport ({ run, moment, streams, skipped, backup }: RestoreRepor
   const asOf = moment == null ? '' : ` as of ${moment.toISOString()},`
 
   return [
+    ...streams.length === 0 ? ['nothing to do: no stream waits for a restore or is damaged'] : [],
     ...restored.length === 0 ? [] : [`restored ${countIn(restored)}${asOf} from run ${run}`],
     ...repaired.length === 0 ? [] : [`repaired ${countIn(repaired)}`],
     ...streams.some(({ recovery }) => recovery != null)
@@ -280,7 +296,8 @@ function checkComplete ({ streams, skipped, damage }: RestoreReport): void {
     )
   ]
   if (problems.length > 0) {
-    throw new Error(problems.join('\n'))
+    // Each problem gets its own line, because it may end with a command.
+    throw new UnfinishedError(new Error(problems[0]), problems.slice(1), {})
   }
 }
 

@@ -81,7 +81,7 @@ export interface RestoredCluster {
   readonly run: number
   /** the time up to which that run has everything, together with earlier runs; undefined if none is known */
   readonly moment: Date | undefined
-  /** the newest run, whose catalog was restored: its number, and the streams and heights that it lacks */
+  /** the newest run, whose catalog was restored: its number, and descriptions of what it lacks */
   readonly newest: { readonly run: number, readonly lacks: readonly string[] }
   /** the nodes of the original cluster, which count as removed from now on */
   readonly former: ReadonlyArray<Pick<MemberRecord, 'peerId' | 'name'>>
@@ -108,6 +108,10 @@ export async function restoreCluster (dir: string, options: RestoreClusterOption
   const catalog = await readCatalogToRestore(folder, run, signal)
   const { manifest, chosen, state, cut } = catalog
   const moment = await (await Runs.open(folder, chosen.run)).moment()
+  const lacks = lackedBy({ ...manifest, holes: holesOf(manifest.streams) })
+  if (manifest.torn != null) {
+    lacks.push('any guarantee that its transactions are whole')
+  }
   const former = nodesOf(partOf(state, members).members.values())
   // This is read before the recovery, because the recovery's seal removes the archive's claims from the catalog's
   // state.
@@ -135,7 +139,7 @@ export async function restoreCluster (dir: string, options: RestoreClusterOption
     recovery: recovery!,
     run: chosen.run,
     moment,
-    newest: { run: manifest.run, lacks: lackedBy({ ...manifest, holes: holesOf(manifest.streams) }) },
+    newest: { run: manifest.run, lacks },
     former: former.map(({ peerId, name }) => ({ peerId, name })),
     hadArchive,
     levels: { backedUp: backedUpLevel, restored: levelOf(state) }

@@ -3,7 +3,7 @@ import { InvalidArgumentError } from '../../../base/errors.js'
 import { ALL_HEIGHTS, joined } from '../../../chain/heights.js'
 import { hashToId, kindOf, recoveryOf } from '../../../chain/index.js'
 import { partOf } from '../../../cluster/state/catalog-state.js'
-import { erasures, RUNS_MAX } from '../../../cluster/state/erasures.js'
+import { erasures } from '../../../cluster/state/erasures.js'
 import { recoveries } from '../../../cluster/state/recoveries.js'
 import { ClusterArchive } from '../../archive/client/cluster-archive.js'
 import { ArchiveSource } from '../sources/archive-source.js'
@@ -13,8 +13,8 @@ import type { CertifiedSeal, HeightRange } from '../../../chain/index.js'
 import type { RecoveryPlan, Survey } from '../../../client/admin/recover.js'
 import type { RecoverySource } from '../../../client/admin/stream-source.js'
 import type { CoreClient } from '../../../client/core-client.js'
-import type { Partition } from '../../../client/partition.js'
 import type { Found } from './runs.js'
+import type { Target } from './targets.js'
 import type { Restoring } from './types.js'
 
 /** What the archive has of a stream. */
@@ -24,12 +24,6 @@ export interface ArchiveStep {
   readonly inBackup: ReadonlySet<number>
 }
 
-interface InBackup {
-  readonly isRepair: boolean
-  readonly found: Found | undefined
-  readonly backup: RecoverySource | undefined
-}
-
 /** The segments of one stream that a restore leaves in the archive, instead of copying them to the nodes. */
 export interface ArchivedPart {
   /** The segments from the first kept segment up to, but not including, this number stay in the archive. */
@@ -37,7 +31,7 @@ export interface ArchivedPart {
   /** the number of these segments */
   readonly segments: number
   /** the heights of those segments before the number `below` that neither the archive nor the backup has */
-  readonly missing: readonly HeightRange[]
+  readonly missing: HeightRange[]
 }
 
 /**
@@ -77,12 +71,13 @@ export async function takeOver (client: CoreClient, store: ObjectStore, signal: 
     }
     return keys
   }
+  const archive = new ClusterArchive(...client.admin)
   const before = await claims()
-  const { enabled: wasEnabled } = await new ClusterArchive(...client.admin).status({ inspect: false, signal })
-  const { nodes } = await new ClusterArchive(...client.admin).enable({ takeOver: true, signal })
+  const { enabled: wasEnabled } = await archive.status({ inspect: false, signal })
+  const { nodes } = await archive.enable({ takeOver: true, signal })
   if ((await claims()).every(key => before.includes(key))) {
     if (!wasEnabled) {
-      await new ClusterArchive(...client.admin).disable({ signal })
+      await archive.disable({ signal })
     }
     throw new InvalidArgumentError(
       `The nodes use the archive ${
@@ -98,8 +93,10 @@ export async function takeOver (client: CoreClient, store: ObjectStore, signal: 
  */
 export async function openInArchive (
   { archive: store, folder, state, signal }: Restoring,
-  { name, stream, genesisBytes }: Survey,
-  { isRepair, found, backup }: InBackup
+  { name, stream, task }: Target,
+  { genesisBytes }: Survey,
+  found: Found | undefined,
+  backup: RecoverySource | undefined
 ): Promise<ArchiveStep | undefined> {
   if (store == null || !kindOf(name).isArchived) {
     return undefined
@@ -112,8 +109,8 @@ export async function openInArchive (
     genesisBytes,
     backup,
     end: found?.backedUp.end ?? 0,
-    endsWithBackup: !isRepair,
-    follows: isRepair ? isListed : undefined,
+    endsWithBackup: task !== 'repair',
+    follows: task === 'repair' ? isListed : undefined,
     due: partOf(state, erasures).heights.runsIn(stream, ALL_HEIGHTS),
     verify: folder.verify,
     signal
@@ -169,15 +166,4 @@ export async function erasedSince ({ cut }: RecoveryPlan, source: ArchiveSource)
   }
 
   return joined(erased.sort((a, b) => a.from - b.from))
-}
-
-/** Requests the erasure of blocks without a delay. */
-export async function eraseAgain (
-  stream: Partition,
-  ranges: readonly HeightRange[],
-  signal: AbortSignal
-): Promise<void> {
-  for (let at = 0; at < ranges.length; at += RUNS_MAX) {
-    await stream.erasures.repeat(ranges.slice(at, at + RUNS_MAX), signal)
-  }
 }

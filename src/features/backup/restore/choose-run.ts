@@ -6,7 +6,7 @@ import { InvalidArgumentError } from '../../../base/errors.js'
 import { partOf } from '../../../cluster/state/catalog-state.js'
 import { recoveries } from '../../../cluster/state/recoveries.js'
 import { streams } from '../../../cluster/state/streams.js'
-import { holesOf } from '../folder/manifest.js'
+import { isComplete } from '../folder/manifest.js'
 import type { CatalogState } from '../../../cluster/state/catalog-state.js'
 import type { Manifest } from '../folder/manifest.js'
 import type { Found, Runs } from './runs.js'
@@ -29,8 +29,8 @@ export async function runOfCluster (runs: Runs, state: CatalogState, given: numb
 
   const hasAllStreams = (run: Manifest): boolean => run.missing == null && whyRunIsCutOff(run, state) == null
   // A run from stopped nodes was added for this very restore, and its holes are often in the archive.
-  const hasAllBlocks = (run: Manifest): boolean => run.isFromData === true || holesOf(run.streams).length === 0
-  const manifest = await runs.find(run => hasAllBlocks(run) && hasAllStreams(run)) ?? await runs.find(hasAllStreams)
+  const isWhole = (run: Manifest): boolean => run.isFromData === true || (run.torn == null && isComplete(run))
+  const manifest = await runs.find(run => isWhole(run) && hasAllStreams(run)) ?? await runs.find(hasAllStreams)
   if (manifest == null) {
     const { run, missing = [] } = runs.chosen
     throw new InvalidArgumentError(whyRunIsCutOff(runs.chosen, state) ?? describeIncomplete(run, missing))

@@ -2,6 +2,8 @@
  * Finds the records that an archive has from after the restored run. A restore leaves them out, because the groups,
  * transactions and catalog entries that belong to them are lost. Their objects stay, and can be appended again.
  */
+import { InvalidArgumentError } from '../../../base/errors.js'
+import { formatCount } from '../../../base/format-count.js'
 import { inParallel } from '../../../base/in-parallel.js'
 import {
   dataEndOfSeal,
@@ -10,8 +12,7 @@ import {
   namedBySeal,
   ownNameOf,
   parseFrame,
-  recoveryOf,
-  wholeNameOf
+  recoveryOf
 } from '../../../chain/index.js'
 import { partOf } from '../../../cluster/state/catalog-state.js'
 import { streams } from '../../../cluster/state/streams.js'
@@ -24,9 +25,20 @@ import type { LaterRecords, Restoring } from './types.js'
 
 const STREAMS_AT_ONCE = 8
 
+/** The caller hasn't accepted that the restored streams lack these records. */
+export class LaterRecordsError extends InvalidArgumentError {
+  /** @param restored - what was restored: nothing at all, or nothing of a stage */
+  constructor (readonly leftOut: readonly LaterRecords[], restored: string) {
+    const records = formatCount(leftOut.reduce((sum, { records }) => sum + records, 0), 'record')
+    super(
+      `The archive has ${records} from after the run, and ${restored} was restored. To restore the run without them, pass acceptLoss (--accept-loss on the command line)`
+    )
+  }
+}
+
 /** Returns the records that a step leaves in the archive. */
-export function laterRecordsOf ({ archive, found, settings }: Step): LaterRecords[] {
-  return archive == null ? [] : describe(archive.source, found?.backedUp.end ?? 0, settings, true)
+export function laterRecordsOf ({ archive, runEnd, settings }: Step): LaterRecords[] {
+  return archive == null ? [] : describe(archive.source, runEnd, settings, true)
 }
 
 /** Returns the records of the archived streams and partitions that the catalog doesn't know. */
@@ -71,7 +83,7 @@ function describe (source: ArchiveSource, end: Height, settings: Settings, isRes
   const format = isOfRecords ? '--binary --encoded' : '--binary'
   const command = [
     `catenary read ${stream} --archive ${quoted(source.name)} --history ${segment}.${seal} --from ${from} ${format} |`,
-    `catenary append ${isRestored ? name : wholeNameOf(settings)} ${format}`,
+    `catenary append ${name} ${format}`,
     ...isOfRecords ? [`--id later-${seal.slice(0, 12)}`] : [],
     ...settings.requireSignatures === true ? ['--sign'] : []
   ].join(' ')
@@ -91,6 +103,7 @@ function firstReadable (seals: readonly CertifiedSeal[], end: Height): Height {
   return Math.max(end, resumeAt, ...kept)
 }
 
-function quoted (word: string): string {
+/** Quotes a word for a POSIX shell, if it needs that. */
+export function quoted (word: string): string {
   return /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`
 }

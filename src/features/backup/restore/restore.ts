@@ -2,6 +2,7 @@ import { checkMarker } from '../../archive/store/layout.js'
 import { openStore } from '../../archive/store/open-store.js'
 import { InvalidArgumentError } from '../../../base/errors.js'
 import { abortSignal, callback, flag, listOf, objectWith, Options, text, whole } from '../../../base/options.js'
+import { onlyGiven } from '../../../base/undefined-options.js'
 import { STREAM_NAME_BYTES_MAX } from '../../../chain/index.js'
 import { BackupFolder } from '../folder/backup-folder.js'
 import { backup } from '../backup.js'
@@ -16,8 +17,8 @@ import { clusterWithRights } from '../copy/check-rights.js'
 import { Pace } from '../copy/pace.js'
 import { checkNotDrill, takeOver } from './attach-archive.js'
 import { whyRunIsCutOff } from './choose-run.js'
-import { planRestore } from './plan.js'
-import { StageRecoverer } from './recover.js'
+import { planRestore, tryEach } from './plan.js'
+import { completeStream, recoverStage } from './recover.js'
 import { Runs } from './runs.js'
 import { TargetFinder } from './targets.js'
 import type { OptionTable } from '../../../base/options.js'
@@ -27,7 +28,16 @@ import type { CatalogState } from '../../../cluster/state/catalog-state.js'
 import type { StagePlan } from './plan.js'
 import type { Step } from './step.js'
 import type { Targets } from './targets.js'
-import type { FormerLists, RestoreOptions, RestorePlan, RestoreProgress, RestoreReport, Restoring } from './types.js'
+import type {
+  FormerLists,
+  LaterRecords,
+  RestoredStream,
+  RestoreOptions,
+  RestorePlan,
+  RestoreProgress,
+  RestoreReport,
+  Restoring
+} from './types.js'
 
 const LOCATION_LENGTH_MAX = 4096
 
@@ -96,10 +106,10 @@ export async function restore (
 
   const pace = new Pace(bytesPerSecond)
   const catalogs = new Map<number, CatalogState>()
-  let progress: RestoreProgress = { streams: 0, of: 0, bytes: 0 }
+  const progress = { streams: 0, of: 0, bytes: 0 }
   const restoring: Restoring = {
     client,
-    surveyor: client.recoverer,
+    recoverer: client.recoverer,
     state,
     folder,
     archive,
@@ -111,19 +121,15 @@ export async function restore (
       return catalog
     },
     onRead: async bytes => {
-      progress = { ...progress, bytes: progress.bytes + bytes }
-      onProgress?.(progress)
+      progress.bytes += bytes
+      onProgress?.({ ...progress })
       await pace.passed(bytes, signal)
     },
-    onDone: (streams, of) => {
-      progress = { ...progress, streams, of }
-      onProgress?.(progress)
-    }
+    damage: new Set()
   }
-  const report = await carryOut(restoring, targets)
-  const isWorthBackup = report.streams.some(({ action, recovery }) => action !== 'complete' || recovery != null)
+  const report = await carryOut(restoring, targets, progress)
 
-  return isWorthBackup ? { ...report, backup: await backUpAgain(restoring, directory) } : report
+  return { ...report, ...onlyGiven({ backup: await backUpAgain(restoring, report, directory) }) }
 }
 
 function runWithoutStreams (run: number, state: CatalogState, directory: string): InvalidArgumentError {
@@ -137,7 +143,11 @@ function runWithoutStreams (run: number, state: CatalogState, directory: string)
   )
 }
 
-async function carryOut (restoring: Restoring, { targets, skipped: refused }: Targets): Promise<RestoreReport> {
+async function carryOut (
+  restoring: Restoring,
+  { targets, skipped }: Targets,
+  progress: { streams: number, of: number, bytes: number }
+): Promise<RestoreReport> {
   const { client, folder: { cluster }, archive, options, signal } = restoring
   if (archive != null) {
     await checkMarker(archive, { format: 'archive', cluster, signal })
@@ -145,41 +155,53 @@ async function carryOut (restoring: Restoring, { targets, skipped: refused }: Ta
       await checkNotDrill(client, archive, signal)
     }
   }
-  const recoverer = new StageRecoverer(restoring)
-  const stages: StagePlan[] = []
+  const steps: Step[] = []
+  const leftOut: LaterRecords[] = []
+  const streams: RestoredStream[] = []
+  const failed = [...skipped]
+  // The older segments of one stage are uploaded while later stages are recovered.
+  let completing = Promise.resolve()
   try {
     for await (const stage of planRestore(restoring, targets)) {
-      const isFirstChange = stages.every(({ steps }) => steps.length === 0)
-      stages.push(stage)
       if (stage.steps.length > 0) {
-        await options.onPlan?.(await planOf(restoring, { ...stage, skipped: [...refused, ...stage.skipped] }))
+        await options.onPlan?.(await planOf(restoring, { ...stage, skipped: [...skipped, ...stage.skipped] }))
       }
       // The archive is taken over once, after the first plan that the caller has seen.
-      if (archive != null && isFirstChange && stage.steps.length > 0) {
+      if (archive != null && steps.length === 0 && stage.steps.length > 0) {
         await takeOver(client, archive, signal)
       }
-      await recoverer.recover(stage)
-    }
-  } catch (err) {
-    await recoverer.completed().catch(() => {/* the first error is reported */})
-    throw err
-  }
+      steps.push(...stage.steps)
+      leftOut.push(...stage.leftOut)
+      progress.of = steps.length + stage.later
+      options.onProgress?.({ ...progress })
 
-  const { streams, damage, skipped: failed } = await recoverer.completed()
+      const recovered = await recoverStage(restoring, stage)
+      failed.push(...stage.skipped, ...recovered.skipped)
+      completing = completing.then(async () => {
+        const completed = await tryEach(restoring, recovered.writable, async step => {
+          streams.push(await completeStream(restoring, step))
+          progress.streams++
+          options.onProgress?.({ ...progress })
+        })
+        failed.push(...completed.skipped)
+      })
+      completing.catch(() => {/* it is awaited below */})
+    }
+  } finally {
+    await Promise.allSettled([completing])
+  }
+  await completing
+
   const done = new Set(streams.map(({ stream }) => stream))
-  const { streams: planned, ...report } = await planOf(restoring, {
-    steps: stages.flatMap(({ steps }) => steps).filter(({ target }) => done.has(target.stream)),
-    skipped: [...refused, ...stages.flatMap(({ skipped }) => skipped), ...failed],
-    leftOut: stages.flatMap(({ leftOut }) => leftOut),
-    later: 0
-  })
+  const whole = { steps: steps.filter(({ stream }) => done.has(stream)), skipped: failed, leftOut, later: 0 }
+  const { streams: planned, ...report } = await planOf(restoring, whole)
 
   return {
     ...report,
     moment: streams.every(({ missing }) => missing.length === 0) ? report.moment : undefined,
     maySkip: planned.filter(({ maySkip }) => maySkip).map(({ name }) => name),
     streams: streams.toSorted((a, b) => a.name < b.name ? -1 : 1),
-    damage
+    damage: [...restoring.damage]
   }
 }
 
@@ -188,8 +210,8 @@ async function planOf (
   restoring: Restoring,
   { steps, skipped, leftOut, later }: Omit<StagePlan, 'changes'>
 ): Promise<RestorePlan> {
-  const restored = steps.filter(({ target }) => target.task !== 'repair')
-  const [runs] = restored.map(({ target }) => target.runs).sort((a, b) => b.chosen.run - a.chosen.run)
+  const restored = steps.filter(({ task }) => task !== 'repair')
+  const [runs] = restored.map(({ runs }) => runs).sort((a, b) => b.chosen.run - a.chosen.run)
   const reason = runs?.chosen.torn
   const consistent = reason == null ? undefined : await runs?.find(run => run.torn == null && run.missing == null)
 
@@ -207,7 +229,7 @@ async function planOf (
 
 async function formerListsOf ({ catalogOf }: Restoring, steps: readonly Step[]): Promise<FormerLists[]> {
   const former: FormerLists[] = []
-  for (const { target: { name, stream, task, partOf: whole }, found } of steps) {
+  for (const { name, stream, task, partOf: whole, found } of steps) {
     if (task === 'return' && name === whole && found != null) {
       const { writers = [], readers = [], admins = [] } = partOf(await catalogOf(found.manifest), access).lists
         .get(stream) ?? {}
@@ -220,14 +242,31 @@ async function formerListsOf ({ catalogOf }: Restoring, steps: readonly Step[]):
 
 /**
  * Backs the cluster up after its recoveries, so that a later restore starts from the recovered streams, and not from
- * their state before the recoveries. It deletes no earlier run.
+ * their state before the recoveries. It deletes no earlier run. A call without recoveries only reports if an
+ * interrupted restore has left out this backup.
  */
-async function backUpAgain (restoring: Restoring, directory: string): Promise<NonNullable<RestoreReport['backup']>> {
-  const { client, signal } = restoring
+async function backUpAgain (
+  { client, state, folder, signal }: Restoring,
+  { streams }: RestoreReport,
+  directory: string
+): Promise<RestoreReport['backup']> {
   try {
-    const omitted = await whyNoBackup(restoring)
-    if (omitted != null) {
-      return { omitted }
+    const newest = await folder.manifest()
+    const isOfFormerNodes = newest.catalog.end <= (partOf(state, members).restoredAt ?? 0)
+    if (streams.every(({ action, recovery }) => action === 'complete' && recovery == null)) {
+      return isOfFormerNodes ? { omitted: `the backup's newest run, ${newest.run}, is of the former nodes` } : undefined
+    }
+    await applyNew(await client.openPartition(state.cluster, { signal }), state, signal)
+    const waiting = namedStreams(state).find(({ stream }) => partOf(state, restores).has(stream))
+    if (waiting != null) {
+      return { omitted: `${waiting.name} still waits for its restore, so the run would be incomplete` }
+    }
+    if (isOfFormerNodes && whyRunIsCutOff(newest, state) != null) {
+      const again = `cluster init --restore --run ${newest.run}`
+      return {
+        omitted:
+          `run ${newest.run} has later records. You can start again with ${again}, until you back up this cluster`
+      }
     }
     const { run } = await backup(client, directory, { keep: Number.MAX_SAFE_INTEGER, signal })
     return { run }
@@ -235,18 +274,4 @@ async function backUpAgain (restoring: Restoring, directory: string): Promise<No
     signal.throwIfAborted()
     return { omitted: (err as Error).message }
   }
-}
-
-async function whyNoBackup ({ client, state, folder, signal }: Restoring): Promise<string | undefined> {
-  await applyNew(await client.openPartition(state.cluster, { signal }), state, signal)
-  const waiting = namedStreams(state).find(({ stream }) => partOf(state, restores).has(stream))
-  if (waiting != null) {
-    return `${waiting.name} still waits for its restore, so the run would be incomplete`
-  }
-  const newest = await folder.manifest()
-  const isOfFormerNodes = newest.catalog.end <= (partOf(state, members).restoredAt ?? 0)
-
-  return isOfFormerNodes && whyRunIsCutOff(newest, state) != null
-    ? `run ${newest.run} has later records. You can start again with cluster init --restore --run ${newest.run}, until you back up this cluster`
-    : undefined
 }

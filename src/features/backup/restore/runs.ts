@@ -14,6 +14,8 @@ export interface Found {
 
 /** The runs of a backup. A stream is taken from the chosen run or, if that run lacks it, from an earlier run. */
 export class Runs {
+  #recorded: RecordedRun | undefined
+
   private constructor (
     readonly folder: BackupFolder,
     readonly chosen: Manifest,
@@ -34,9 +36,11 @@ export class Runs {
     return new Runs(folder, await folder.manifest(run ?? numbers.at(-1)), numbers)
   }
 
-  /** Like `open`, but returns undefined for a backup without runs. */
-  static async ifAny (folder: BackupFolder): Promise<Runs | undefined> {
-    return (await folder.runs()).length === 0 ? undefined : await Runs.open(folder)
+  /** Returns what the catalog records of the chosen run. */
+  recorded (): RecordedRun {
+    this.#recorded ??= recordedRunOf(this.chosen)
+
+    return this.#recorded
   }
 
   /** Returns the same runs, with another one chosen. */
@@ -72,7 +76,7 @@ export class Runs {
   /** Yields the stream with this name or id from each run that has one, from the chosen run backwards. */
   async *with (nameOrId: string): AsyncGenerator<Found, void, undefined> {
     for await (const manifest of this.#backwards(this.chosen.run)) {
-      const backedUp = streamIn(manifest, nameOrId)
+      const backedUp = manifest.streams.find(({ name, id }) => name === nameOrId || id === nameOrId)
       if (backedUp != null) {
         yield { manifest, backedUp }
       }
@@ -119,22 +123,15 @@ export class Runs {
 
   /** Returns the manifest of a run; undefined if that manifest is damaged or gone. */
   async #manifest (run: number): Promise<Manifest | undefined> {
-    if (!this.loaded.has(run)) {
-      this.loaded.set(
-        run,
-        this.folder.manifestIfKept(run).catch((err: unknown) => {
-          if (!(err instanceof InvalidBackupError)) {
-            throw err
-          }
-          return undefined
-        })
-      )
-    }
+    const loading = this.loaded.get(run) ?? this.folder.manifestIfKept(run).catch(unlessDamagedRun)
+    this.loaded.set(run, loading)
 
-    return await this.loaded.get(run)
+    return await loading
   }
 }
 
-export function streamIn ({ streams }: Manifest, nameOrId: string): BackedUpStream | undefined {
-  return streams.find(({ name, id }) => name === nameOrId || id === nameOrId)
+function unlessDamagedRun (err: unknown): undefined {
+  if (!(err instanceof InvalidBackupError)) {
+    throw err
+  }
 }

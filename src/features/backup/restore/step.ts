@@ -11,7 +11,7 @@ import { backupSource } from '../sources/backup-source.js'
 import { hasCoordinators } from '../sources/catalog-replay.js'
 import { archivedPartOf, erasedSince, openInArchive } from './attach-archive.js'
 import { whyCutOff } from './choose-run.js'
-import type { Settings, Signer } from '../../../chain/index.js'
+import type { Height, Settings, Signer } from '../../../chain/index.js'
 import type { RecoveryPlan } from '../../../client/admin/recover.js'
 import type { RecoverySource } from '../../../client/admin/stream-source.js'
 import type { ArchiveStep } from './attach-archive.js'
@@ -19,11 +19,12 @@ import type { Found } from './runs.js'
 import type { Target } from './targets.js'
 import type { PlannedStream, Restoring } from './types.js'
 
-export interface Step {
-  readonly target: Target
+export interface Step extends Target {
   readonly planned: PlannedStream
   readonly plan: RecoveryPlan
   readonly found: Found | undefined
+  /** the height at which the stream ends in that run */
+  readonly runEnd: Height
   /** the stream in a newer run that a recovery has cut off. That run may still have old segments that no node has */
   readonly cutOff: Found | undefined
   /** the sources of the stream's segments: one for the backup and one for the archive, if they have the stream */
@@ -38,37 +39,40 @@ export interface Step {
 
 /** Returns undefined if the stream is intact. @throws {CatenaryError} with the reason why it can't be restored */
 export async function stepOf (restoring: Restoring, target: Target): Promise<Step | undefined> {
-  const { client, surveyor, options: { acceptLoss, recoveryKeys = [] }, signal } = restoring
+  const { recoverer, options: { acceptLoss, recoveryKeys = [] }, signal } = restoring
   const { name, stream, partOf, task, change } = target
   const { found, cutOff } = await findInRuns(restoring, target)
   const genesisBytes = change === 'return' ? fromBase64(found!.backedUp.genesis) : undefined
-  const survey = await surveyor.survey(stream, signal, genesisBytes)
+  const survey = await recoverer.survey(stream, signal, genesisBytes)
   const backup = found && await openInBackup(target, found)
   // The archive isn't used for a purged stream, because its objects are being deleted.
-  const inBackup = { isRepair: task === 'repair', found, backup }
-  const archive = task === 'return' ? undefined : await openInArchive(restoring, survey, inBackup)
+  const archive = task === 'return' ? undefined : await openInArchive(restoring, target, survey, found, backup)
   const backups = [backup, archive?.source].filter(source => source != null)
-  const plan = await client.recoverer.plan(survey, backups, signal)
+  const plan = await recoverer.plan(survey, backups, signal)
+  const sealFrame = backup?.newest?.sealFrame
+  const lastSegment = sealFrame && namedBySeal(stream, sealFrame)
+  const runEnd = Math.max(found?.backedUp.end ?? 0, lastSegment?.descriptor.baseHeight ?? 0)
   if (task !== 'repair') {
-    checkEndsWithRun(plan, found, backup)
+    checkEndsWithRun(plan, runEnd)
   } else if (archive == null && acceptLoss !== true) {
     checkKeepsArchived(plan)
   }
 
-  const action = task === 'repair' ? repairOf(plan) : task
+  const repair = plan.needs === 'nothing' ? 'complete' : 'recover'
+  const action = task === 'repair' ? repair : task
   const erased = archive == null ? [] : await erasedSince(plan, archive.source)
   if (action === 'complete' && erased.length === 0 && !await lacksSegments(restoring, plan)) {
     return undefined
   }
   const settings = nextSettings(restoring, plan)
-  const planned = {
+  const planned: PlannedStream = {
     name,
     stream,
     partOf,
     action,
     run: (found ?? cutOff)?.manifest.run,
     cut: plan.cut.height,
-    trimmedBytes: found == null ? 0 : await trimmedOf(restoring, found, archive, settings),
+    trimmedBytes: found == null ? 0 : await trimmedOf(restoring, found, settings),
     archived: archive == null ? 0 : (await archivedPartOf(plan, archive)).segments,
     erased,
     ...action === 'complete' ? { mayTear: false, maySkip: false } : risksOf(restoring, target, found)
@@ -76,11 +80,7 @@ export async function stepOf (restoring: Restoring, target: Target): Promise<Ste
   const named = plan.cut.segment.descriptor.recoveryKeys ?? []
   const signer = recoveryKeys.find(({ peerId }) => named.includes(peerId)) ?? recoveryKeys[0]
 
-  return { target, planned, plan, found, cutOff, backups, archive, settings, signer }
-}
-
-function repairOf ({ needs }: RecoveryPlan): PlannedStream['action'] {
-  return needs === 'nothing' ? 'complete' : 'recover'
+  return { ...target, planned, plan, found, runEnd, cutOff, backups, archive, settings, signer }
 }
 
 /**
@@ -137,12 +137,8 @@ async function openInBackup ({ name, stream, runs }: Target, { manifest, backedU
 }
 
 /** @throws {StreamUnavailableError} if nodes have more of a waiting stream than its run */
-function checkEndsWithRun (plan: RecoveryPlan, found: Found | undefined, backup: RecoverySource | undefined): void {
-  const { name, stream, needs, cut } = plan
-  const sealFrame = backup?.newest?.sealFrame
-  const lastSegment = sealFrame && namedBySeal(stream, sealFrame)
-  const end = Math.max(found?.backedUp.end ?? 0, lastSegment?.descriptor.baseHeight ?? 0)
-  if ((needs === 'signing' || cut.isLocked) && cut.height > end) {
+function checkEndsWithRun ({ name, needs, cut }: RecoveryPlan, runEnd: Height): void {
+  if ((needs === 'signing' || cut.isLocked) && cut.height > runEnd) {
     throw new StreamUnavailableError(
       name,
       [],
@@ -160,12 +156,13 @@ function checkKeepsArchived ({ needs, cut, archivedBelow }: RecoveryPlan): void 
   }
 }
 
-async function lacksSegments ({ client, signal }: Restoring, { stream, members, cut }: RecoveryPlan): Promise<boolean> {
+async function lacksSegments (restoring: Restoring, { stream, members, cut }: RecoveryPlan): Promise<boolean> {
+  const { client, recoverer, signal } = restoring
   if (cut.isLocked && members.every(member => cut.copies.get(member)?.certificate == null)) {
     return true
   }
 
-  return (await client.recoverer.missing(await client.openPartition(stream, { signal }), signal)).length > 0
+  return (await recoverer.missing(await client.openPartition(stream, { signal }), signal)).length > 0
 }
 
 /** Returns the settings with which a stream continues. */
@@ -204,12 +201,8 @@ function risksOf (
 }
 
 /** Returns the size of the segments that the stream's retention will trim immediately, in bytes. */
-async function trimmedOf (
-  { client, folder }: Restoring,
-  { backedUp }: Found,
-  archive: ArchiveStep | undefined,
-  { retention }: Settings
-): Promise<number> {
+async function trimmedOf (restoring: Restoring, { backedUp }: Found, { retention }: Settings): Promise<number> {
+  const { recoverer, folder } = restoring
   const segments = retention == null ? [] : await segmentsOf(folder, backedUp)
   const last = segments.at(-1)
   if (retention == null || last == null) {
@@ -221,20 +214,14 @@ async function trimmedOf (
       lastBytes += bytes
     })
   }
-  const descriptors = segments.map(({ descriptor }) => descriptor)
-  const after = () => archive?.source.numbered(backedUp.firstSegment + descriptors.length)?.descriptor
-  for (let next = after(); next != null; next = after()) {
-    descriptors.push(next)
-    lastBytes = 0
-  }
-  const starts = descriptors.map(({ baseBytes = 0, baseFull = 0, baseTimestamp }) => ({
+  const starts = segments.map(({ descriptor: { baseBytes = 0, baseFull = 0, baseTimestamp } }) => ({
     baseBytes,
     baseFull,
     baseTimestamp
   }))
   // The last segment is sealed by the restore, so it ends at the present time.
-  const now = client.recoverer.nowMicros
-  const end = { ...totalsAfter(descriptors.at(-1)!, lastBytes, false), baseTimestamp: now }
+  const now = recoverer.nowMicros
+  const end = { ...totalsAfter(last.descriptor, lastBytes, false), baseTimestamp: now }
   const kept = [...starts, end].findLast(start => mayTrimBefore(start, end, retention, now))
 
   return kept == null ? 0 : kept.baseBytes - starts[0]!.baseBytes

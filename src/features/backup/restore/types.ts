@@ -189,8 +189,8 @@ export interface RestoreReport extends Omit<RestorePlan, 'streams' | 'later'> {
 /** What the steps of a restore share. */
 export interface Restoring {
   readonly client: CoreClient
-  /** asks the members about all streams, so that the streams share one wait for members that are starting */
-  readonly surveyor: Pick<Recoverer, 'expectStartingMembers' | 'survey' | 'missing'>
+  /** serves all streams, so that they share one wait for members that are starting */
+  readonly recoverer: Recoverer
   /** the catalog's state when the call began */
   readonly state: CatalogState
   readonly folder: BackupFolder
@@ -201,6 +201,6 @@ export interface Restoring {
   readonly signal: AbortSignal
   /** Reports bytes that were read from the backup, and waits until they fit into the rate. */
   readonly onRead: (bytes: number) => Promise<void>
-  /** Reports how many streams are restored. */
-  readonly onDone: (streams: number, of: number) => void
+  /** collects the reasons why files could not be used */
+  readonly damage: Set<string>
 }

@@ -305,17 +305,23 @@ describe('an indexed stream in the archive', () => {
     cluster.world.bucket.faultOf = () => undefined
     await eventually('it has all indexes', () => keptOn(to, stream).length >= below)
     await eventually('the former one has none', () => keptOn(from, stream).length === 0)
-    expect(await requestsOf(stream, async () => await create(stream, 'newest'))).to.equal(0)
+    cluster.world.bucket.faultOf = () => 'failed'
+    expect(await outcomesOf([create(stream, 'newest')])).to.deep.equal(['written'])
   })
 
-  it('needs no request after a failover', async () => {
+  it('needs no bucket for a new key after a failover', async () => {
     const [stream] = await archived(40)
     const master = await masterOf(stream)
+    // Requests aren't counted here, because another node takes over the archive's background work.
+    cluster.world.bucket.faultOf = () => 'failed'
     cluster.killNode(master)
-
-    expect(await requestsOf(stream, async () => await create(stream, 'new'))).to.equal(0)
-    expect(await search(stream, 8)).to.deep.equal(ofCustomer(8, 40))
-    await cluster.startNode(master)
+    try {
+      expect(await outcomesOf([create(stream, 'new')])).to.deep.equal(['written'])
+      cluster.world.bucket.faultOf = () => undefined
+      expect(await search(stream, 8)).to.deep.equal(ofCustomer(8, 40))
+    } finally {
+      await cluster.startNode(master)
+    }
   })
 
   it('gets an index, and other headers, after its segments were archived', async () => {

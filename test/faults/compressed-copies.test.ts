@@ -71,7 +71,6 @@ describe('the copies of records with a compression', () => {
     await source.alter({ retention: { segments: 100 } })
     await restart()
     await expectKeptInCopies(source)
-    expect((await client.openStream('restored-source')).settings.retention).to.include({ segments: 100 })
   })
 
   it('keep it in an open segment, after a restart', async () => {

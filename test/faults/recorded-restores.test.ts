@@ -312,6 +312,22 @@ describe('a recorded restore', () => {
     expect(await textsOf('orders')).to.deep.equal(['one', 'two', 'three', 'six'])
   })
 
+  it('counts the later records of the lost cluster and of an abandoned restore of the same run', async () => {
+    await replace()
+    const before = new Map(store.objects)
+    await restore(client, BACKUP, WITH_ARCHIVE)
+    await append('orders', 'six')
+    store.objects.clear()
+    before.forEach((object, key) => store.objects.set(key, object))
+    await replace()
+    const { leftOut } = await restore(client, BACKUP, WITH_ARCHIVE)
+    for (const { command } of leftOut.toSorted((a, b) => b.records - a.records)) {
+      expect(await runPipeline(command), command).to.equal(0)
+    }
+
+    expect(await textsOf('orders')).to.deep.equal(['one', 'two', 'three', 'four', 'five', 'six'])
+  })
+
   it('names commands that read the run of intact streams, also with partitions', async () => {
     const wide = await client.createStream('wide', { content: 'records', partitions: 2 })
     await wide.append({ value: 'first' }, { partition: 0 })

@@ -20,6 +20,7 @@ import { unlessDamaged } from '../../archive/store/archived-segment.js'
 import { archivedIds, genesisInArchive } from '../offline/stored-streams.js'
 import { ArchiveSource } from '../sources/archive-source.js'
 import type { CertifiedSeal, Height, Settings } from '../../../chain/index.js'
+import type { RecoverySource } from '../../../client/admin/stream-source.js'
 import type { Step } from './step.js'
 import type { LaterRecords, Restoring } from './types.js'
 
@@ -36,14 +37,20 @@ export class LaterRecordsError extends InvalidArgumentError {
   }
 }
 
-/** Returns the records that a step leaves in the archive. */
-export function laterRecordsOf ({ archive, runEnd, settings }: Step): LaterRecords[] {
-  return archive == null ? [] : describe(archive.source, runEnd, settings, true)
+/** Returns the records that steps leave in the archive. */
+export async function laterRecordsOf (restoring: Restoring, steps: readonly Step[]): Promise<LaterRecords[]> {
+  const overtaken = steps.filter(({ archive }) => archive != null && archive.source.laterSeals.length > 0)
+  const found = await inParallel(overtaken, STREAMS_AT_ONCE, async ({ plan, found, backups, runEnd, settings }) => {
+    const histories = await laterHistories(restoring, plan.genesisBytes, found && backups[0])
+    return histories.flatMap(source => describe(source, runEnd, settings, true))
+  })
+
+  return found.flat()
 }
 
 /** Returns the records of the archived streams and partitions that the catalog doesn't know. */
 export async function recordsOfUnknownStreams (restoring: Restoring): Promise<LaterRecords[]> {
-  const { archive: store, folder: { verify }, state, signal } = restoring
+  const { archive: store, state, signal } = restoring
   if (store == null) {
     return []
   }
@@ -54,21 +61,39 @@ export async function recordsOfUnknownStreams (restoring: Restoring): Promise<La
     if (genesisBytes == null) {
       return []
     }
-    const limits = { backup: undefined, end: 0, endsWithBackup: true, due: [] }
-    const source = await ArchiveSource.open({ store, genesisBytes, ...limits, verify, signal })
-    return describe(source, 0, decodeGenesis(genesisBytes).descriptor.settings, false)
+    const { settings } = decodeGenesis(genesisBytes).descriptor
+    const histories = await laterHistories(restoring, genesisBytes, undefined)
+    return histories.flatMap(source => describe(source, 0, settings, false))
   })
 
   return found.flat()
 }
 
+/**
+ * Opens each history that continues a stream after its run. An earlier restore of that run has begun another history
+ * than the lost cluster's.
+ */
+async function laterHistories (
+  { archive, folder: { verify }, signal }: Restoring,
+  genesisBytes: Uint8Array,
+  backup: RecoverySource | undefined
+): Promise<ArchiveSource[]> {
+  const histories = new Map<string, ArchiveSource>()
+  const follows = ({ certificate }: CertifiedSeal): boolean => !histories.has(hashToId(certificate.hash))
+  const limits = { end: 0, endsWithBackup: true, due: [], follows }
+  while (true) {
+    const source = await ArchiveSource.open({ store: archive!, genesisBytes, backup, ...limits, verify, signal })
+    const [first] = source.laterSeals
+    if (first == null || !follows(first)) {
+      return [...histories.values()]
+    }
+    histories.set(hashToId(first.certificate.hash), source)
+  }
+}
+
 /** @param end - the height at which the stream ends in the restored run */
 function describe (source: ArchiveSource, end: Height, settings: Settings, isRestored: boolean): LaterRecords[] {
   const seals = source.laterSeals
-  const [first] = seals
-  if (first == null) {
-    return []
-  }
   const from = firstReadable(seals, end)
   let records = 0
   let start = from
@@ -76,7 +101,7 @@ function describe (source: ArchiveSource, end: Height, settings: Settings, isRes
     records += Math.max(0, dataEndOfSeal(parseFrame(seal.frameBytes)) - start)
     start = Math.max(from, recoveryOf(seal)?.resumeAt ?? seal.certificate.end)
   }
-  const { stream, segment, hash } = first.certificate
+  const { stream, segment, hash } = seals[0]!.certificate
   const name = ownNameOf(settings)
   const seal = hashToId(hash)
   const isOfRecords = settings.content === 'records'

@@ -392,6 +392,18 @@ describe('signed records', () => {
       })
     }
 
+    it('keep a Kafka producer from replaying a compacted record after compaction was turned off', async () => {
+      const stream = await create({ requireSignatures: true, compact: true })
+      const { token } = await stream.append({ key: 'balance', value: '100', time: cluster.now() })
+      const original = await stream.fetch(token)
+      await stream.table().put('balance', '0')
+      await stream.compact()
+      await stream.alter({ compact: false })
+
+      expect(await produceAll(stream, [[original.data]])).to.deep.equal([KAFKA.invalidRecord])
+      expect(await signedValuesOf(stream)).to.deep.equal(['0'])
+    })
+
     it("don't let a Kafka producer's replay set a key back for a reader with authors", async () => {
       const stream = await create({ requireSignatures: true, keyIndex: true })
       const { token } = await stream.append({ key: 'balance', value: '100', time: cluster.now() })

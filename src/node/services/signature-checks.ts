@@ -62,13 +62,15 @@ export function checkSigningTimes (frames: readonly Frame[], partition: StreamId
  * Checks that a gateway's client can't set a key back by replaying another author's record. Once a compaction has
  * removed the original, readers can't recognize the copy. So the master must recognize it, by its signed id.
  *
- * @throws {MalformedRecordError} if the stream is compacted, and would accept one of the records a second time
+ * @param settings - those of the genesis. A stream that requires signatures can't get compaction later, and the
+ *   originals stay lost if it is turned off
+ * @throws {MalformedRecordError} if the stream was created with compaction, and would accept one of the records again
  */
 export function checkReplayProtection (records: Iterable<Uint8Array>, settings: Settings): void {
   if (settings.compact == null) {
     return
   }
-  const reason = 'a replayed record could set a key back in this stream, which is compacted and requires signatures'
+  const reason = 'a replayed record could set a key back in this stream, which was created with compaction'
   if (idWindowMsOf(settings) < SIGNATURE_VALID_MS) {
     const minutes = SIGNATURE_VALID_MS / 60_000
     const remedy = `Use Catenary's own client, or a stream whose id window has at least ${minutes} minutes`

@@ -309,6 +309,37 @@ describe('an indexed stream in the archive', () => {
     expect(await outcomesOf([create(stream, 'newest')])).to.deep.equal(['written'])
   })
 
+  it('leaves no index on a former shard that deletes its last copy', async () => {
+    const stream = await client.createStream('moved', { segmentBytes: SEGMENT_BYTES, ...INDEXED })
+    await client.cluster.archive.configureStream(stream.id, { keepLocalMs: 3_600_000 })
+    await fill(stream, 4)
+    await client.cluster.archive.flush({ stream: stream.id })
+    const { from } = await moveMaster(stream)
+    await cluster.sleep(60_000)
+    expect([numbersOf(from, stream, '.data'), numbersOf(from, stream, '.keys')]).to.deep.equal([[0], [0]])
+
+    await client.cluster.archive.configureStream(stream.id, { keepLocalMs: 0 })
+    await eventually('it has deleted its copy', () => numbersOf(from, stream, '.data').length === 0)
+    await cluster.sleep(5_000)
+    expect(keptOn(from, stream)).to.deep.equal([])
+  })
+
+  it("doesn't blame a node that ends its answer later, because it knows of fewer archived segments", async () => {
+    const settings = { segmentBytes: SEGMENT_BYTES, indexedHeaders: ['parity'] }
+    const stream = await client.createStream('lagging', settings)
+    await client.cluster.archive.configureStream(stream.id, { keepLocalMs: 3_600_000 })
+    await fill(stream, 8 * 30)
+    await client.cluster.archive.flush({ stream: stream.id })
+    const { catalog } = cluster.world.machines[await masterOf(stream)]!.life!.core!.runtime
+    catalog.archivedBelow = () => 0
+    try {
+      expect(await eventsOf(stream, { where: { headers: { parity: '1' } } }))
+        .to.deep.equal(numbers(8 * 30).filter(number => number % 2 === 1))
+    } finally {
+      Reflect.deleteProperty(catalog, 'archivedBelow')
+    }
+  })
+
   it('needs no bucket for a new key after a failover', async () => {
     const [stream] = await archived(40)
     const master = await masterOf(stream)

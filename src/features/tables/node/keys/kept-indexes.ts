@@ -119,7 +119,12 @@ export class KeptIndexes extends KeyedJob<StreamId> implements DataPlace {
   }
 
   protected due (): StreamId[] {
-    const erasing = [...this.#options.storage.streamsWithKeptKeys].filter(stream => this.#isBehindErasures(stream))
+    const withIndexes = [...this.#options.storage.streamsWithKeptKeys]
+    // The deletion of a copy leaves its index on any node, and no event follows that.
+    for (const stream of withIndexes.filter(stream => !this.#keeps(stream))) {
+      this.#changed.add(stream)
+    }
+    const erasing = withIndexes.filter(stream => this.#isBehindErasures(stream))
 
     return [...this.#changed, ...this.#missing.keys(), ...erasing]
   }

@@ -73,8 +73,8 @@ export interface StreamSettings {
    */
   readonly content?: Content | undefined
   /**
-   * whether nodes index the keys of records, for tables and reads by key. A stream with this index isn't archived, and
-   * can't get more partitions
+   * whether nodes index the keys of records, for tables and reads by key. A stream with this index can't get
+   * more partitions
    * @default false
    */
   readonly keyIndex?: boolean | undefined
@@ -251,7 +251,7 @@ const DECLARATIONS = {
   keyIndex: {
     ...switchValue,
     flag: 'key-index',
-    help: 'index the keys of all records, for tables and reads by key; excludes the archive and more partitions',
+    help: 'index the keys of all records, for tables and reads by key; excludes more partitions',
     label: 'key index',
     format: (_, { placedKeys, partitions }) => placedKeys === true || partitions == null ? 'yes' : 'for views only'
   },

@@ -12,7 +12,7 @@ export class Bank {
     readonly transfers: Stream,
     readonly debits: Stream,
     readonly credits: Stream,
-    /** has the number of each booked transfer. It is a table, so it isn't archived */
+    /** has the number of each booked transfer */
     readonly booked: Stream
   ) {}
 

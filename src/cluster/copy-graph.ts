@@ -3,6 +3,7 @@ import { groupBy } from '../base/group-by.js'
 import { partOf } from './state/catalog-state.js'
 import { copiers } from './state/copiers.js'
 import { recoveries } from './state/recoveries.js'
+import { streams } from './state/streams.js'
 import type { Height, StreamId } from '../chain/index.js'
 import type { TargetRecord } from '../chain/pb/catalog.pb.js'
 import type { CatalogState } from './state/catalog-state.js'
@@ -84,13 +85,27 @@ export class CopyGraph {
   }
 
   /**
-   * Returns the copiers for whose copies a partition has to be searched. The results of transactions can't be found.
+   * Returns the copiers for whose copies a partition has to be searched. The results of transactions can't be found, so
+   * a person has to erase them. In a purged partition that is impossible, and the nodes record it as unsearched.
    */
   open (stream: StreamId): OpenCopier[] {
-    const searchedBelow = this.searchedBelow(stream)
+    const isPurged = partOf(this.#state, streams).purged.has(stream)
 
     return this.to(stream)
-      .map(copier => ({ ...copier, since: Math.max(searchedBelow, copier.height) }))
-      .filter(({ source, kind, since }) => kind !== 'transactions' && (this.#lastDue.get(source) ?? -1) >= since)
+      .filter(({ kind }) => kind !== 'transactions' || isPurged)
+      .map(copier => ({ ...copier, since: Math.max(copier.height, this.#openSince(stream, copier, isPurged)) }))
+      .filter(({ source, since }) => (this.#lastDue.get(source) ?? -1) >= since)
+  }
+
+  /** A purge opens the erasures again whose copies the nodes have had to leave, because backups may have these. */
+  #openSince (stream: StreamId, { source, kind }: Copier, isPurged: boolean): Height {
+    const searchedBelow = this.searchedBelow(stream)
+    const target = this.target(stream)
+    if (!isPurged || target == null || target.wasPurged === true) {
+      return searchedBelow
+    }
+    const left = [...target.untraced, ...target.kept].filter(entry => entry.source === source)
+
+    return kind === 'transactions' ? 0 : Math.min(searchedBelow, ...left.map(({ since }) => since))
   }
 }

@@ -406,7 +406,7 @@ export class VirtualCluster extends Cluster<Node> {
     return new SimHost(this.world.network, peerIdOf(this.newKey()), this.time.clock)
   }
 
-  /** Returns the names of all files, database entries and archived objects that contain a text, also in packs. */
+  /** Returns the names of all files, database entries, objects and versions that contain a text, also in packs. */
   filesWith (text: string | Uint8Array): string[] {
     const places = this.file.nodes.flatMap((_, index) =>
       [...this.files(index), ...this.cellsOf(index).flatMap(({ disk }) => [...disk.values])].map(([path, data]) => ({
@@ -414,8 +414,12 @@ export class VirtualCluster extends Cluster<Node> {
         data
       }))
     )
-    for (const [key, { data }] of this.world.bucket.memory.objects) {
+    const { objects, versions } = this.world.bucket.memory
+    for (const [key, { data }] of objects) {
       places.push({ name: `archive/${key}`, data })
+    }
+    for (const { key, version, data } of versions) {
+      places.push({ name: `archive/${key}, version ${version}`, data })
     }
 
     return places.filter(({ data }) => contains(Buffer.from(data.buffer, data.byteOffset, data.length), text))

@@ -11,7 +11,8 @@ import { openStore } from '../../src/features/archive/store/open-store.js'
 import { backup, restore } from '../../src/features/backup/index.js'
 import { filesWith } from '../cluster/data-files.js'
 import { erasedInCluster, leftInCluster } from '../cluster/erasure-reports.js'
-import { failureOf } from '../cluster/eventually.js'
+import { eventually, failureOf } from '../cluster/eventually.js'
+import { restoredCluster } from '../cluster/restored-cluster.js'
 import { runCommand } from '../cluster/run-command.js'
 import { VirtualCluster } from '../cluster/virtual-cluster.js'
 import type { Client, Stream, StreamSettings } from '../../src/api/surface.js'
@@ -129,6 +130,195 @@ describe('the report of an erasure', function () {
     await submit(0, { copiesSearched: { ...report, found: new Uint8Array(0), below: height + 1 } })
     await orders.erasures.gone()
     expect([cluster.filesWith(SECRET), (await invoices.poll()).map(block => block.text())]).to.deep.equal([[], ['bob']])
+  })
+
+  it("doesn't record one node's claim that a target had records which it couldn't search", async () => {
+    const mails = await create('mails')
+    await copy(orders, mails)
+    await copy(mails, await create('letters'))
+    const [{ height } = { height: 0 }] = await orders.eraseKey('ada', NOW)
+    const lie = { target: mails.id, found: new Uint8Array(0), since: 0, end: 2, untraced: [], kept: [], keptEnd: 0 }
+    await submit(0, { copiesSearched: { ...lie, below: height + 1, searchedFrom: 1_000_000 } })
+
+    expect((await erasedInCluster(orders)).state).to.equal('done')
+    expect(cluster.filesWith(SECRET)).to.deep.equal([])
+  })
+
+  it('searches again if two nodes disagree on what they could see', async () => {
+    const mails = await create('mails', { replication: 1 })
+    await copy(orders, mails)
+    await orders.eraseKey('bob', NOW)
+    await orders.erasures.gone()
+    const [{ height } = { height: 0 }] = await orders.eraseKey('nobody', NOW)
+    const report = { target: mails.id, found: new Uint8Array(0), since: 0, end: 2, untraced: [], kept: [], keptEnd: 0 }
+    // as if there had been a trim between these reports
+    for (const node of [0, 1, 2]) {
+      await submit(node, { copiesSearched: { ...report, below: height + 1, searchedFrom: node + 1 } })
+    }
+    expect(leftInCluster(await orders.erasures.report())).to.contain('mails: two nodes have to find the copies')
+
+    await orders.erasures.gone()
+  })
+
+  it('erases a copy that a frozen pipeline writes after the erasure is done', async () => {
+    const invoices = await create('invoices')
+    const frozen = await cluster.connect()
+    await client.access.grant({ subject: frozen.peerId, rights: ['admin', 'create'], streams: '*' })
+    const stop = new AbortController()
+    const mapping = Promise.withResolvers<void>()
+    const piping = (await frozen.openStream('orders')).pipe(await frozen.openStream('invoices'), {
+      name: 'slow',
+      signal: stop.signal,
+      map: async block => {
+        const value = block.text()
+        await mapping.promise
+        return { value }
+      }
+    })
+    await cluster.sleep(2_000)
+    const { network } = cluster.world
+    cluster.file.nodes.forEach(({ peerId }) => network.cut(frozen.peerId, peerId))
+    mapping.resolve()
+    await orders.eraseKey('ada', NOW)
+    await orders.erasures.gone()
+
+    network.healAll()
+    await eventually('the copies are written', async () => (await invoices.tail()).end >= 2)
+    await eventually('the late copy is erased', async () => (await invoices.erasures.list()).length > 0)
+    await orders.erasures.gone()
+    expect([cluster.filesWith(SECRET), (await invoices.poll()).map(block => block.text())]).to.deep.equal([[], ['bob']])
+    stop.abort()
+    await piping
+  })
+
+  it('waits for a removed target until it is purged, and asks for an erasure in its own targets', async () => {
+    const invoices = await create('invoices')
+    const mails = await create('mails')
+    await copy(orders, invoices)
+    await copy(invoices, mails)
+    await client.removeStream('invoices', { graceMs: 60_000 })
+    await orders.eraseKey('ada', NOW)
+    await cluster.sleep(30_000)
+    expect(leftInCluster(await orders.erasures.report()).join()).to.contain("it is removed, and can't be searched")
+
+    expect(leftInCluster(await erasedInCluster(orders))).to.deep.equal([
+      'mails: it has results of records that are gone. Find them, and run catenary stream erase mails with the same reference'
+    ])
+    await mails.eraseKey('ada', NOW)
+    await orders.erasures.gone()
+    expect(cluster.filesWith(SECRET)).to.deep.equal([])
+  })
+
+  describe("with the results of a group's transactions", () => {
+    beforeEach(async () => {
+      const shipments = await create('shipments')
+      const stop = new AbortController()
+      await orders.group('shipping', { from: 'start' }).consumeBatch(async deliveries => {
+        await client.transaction(tx => {
+          for (const delivery of deliveries) {
+            tx.append(shipments, { key: delivery.block.record().key!, value: delivery.block.text() })
+            tx.ack(delivery)
+          }
+        })
+        stop.abort()
+      }, { signal: stop.signal })
+    })
+
+    it('waits for the backups of the target if that is purged', async () => {
+      await backup(client, folder)
+      await client.removeStream('shipments', { graceMs: 0 })
+      await orders.eraseKey('ada', NOW)
+      await erasedInCluster(orders)
+      await backup(client, folder)
+      expect((await linesOf()).join()).to.contain('waiting the backup B: older runs have records')
+
+      await backup(client, folder, { keep: 1 })
+      await orders.erasures.gone()
+      expect([cluster.filesWith(SECRET), await filesWith(folder, SECRET)]).to.deep.equal([[], []])
+    })
+
+    it("isn't settled by an erasure in the target while that is removed, and can't be searched", async () => {
+      await client.removeStream('shipments', { graceMs: 3_600_000 })
+      await orders.eraseKey('ada', NOW)
+      expect((await catenary('stream erase shipments --record-key ada --now --reference T-9')).code).to.equal(0)
+      await cluster.sleep(40_000)
+      expect(leftInCluster(await orders.erasures.report()).join()).to.contain('shipments: it is removed')
+
+      await catenary('stream undelete shipments')
+      expect(leftInCluster(await erasedInCluster(orders)).join()).to.contain('shipments: records are back')
+      await (await client.openStream('shipments')).eraseKey('ada', NOW)
+      await orders.erasures.gone()
+      expect(cluster.filesWith(SECRET)).to.deep.equal([])
+    })
+  })
+
+  it("isn't done while the trimmed files of a target that isn't erasable have the copies", async () => {
+    const invoices = await create('invoices', { erasable: false })
+    await copy(orders, invoices)
+    await orders.eraseKey('ada', NOW)
+    expect((await erasedInCluster(orders)).state).to.equal('kept')
+    await trimAll(invoices)
+    expect((await erasedInCluster(orders)).state).to.equal('your action')
+
+    await invoices.eraseKey('ada', NOW)
+    await orders.erasures.gone()
+    expect(cluster.filesWith(SECRET)).to.deep.equal([])
+  })
+
+  it("deletes the archive's trimmed objects and their versions without the usual delay", async () => {
+    await cluster.stop()
+    cluster = await VirtualCluster.start(3, { hasArchive: true })
+    client = await cluster.operator()
+    const { bucket } = cluster.world
+    bucket.memory.versioning = {}
+    await client.cluster.archive.enable()
+    orders = await create('orders', { compression: 'none' })
+    await orders.append({ key: 'ada', value: SECRET })
+    await client.cluster.archive.flush({ stream: orders.id })
+    await trimAll(orders)
+    await cluster.sleep(30_000)
+    expect(bucket.keysWith(SECRET)).to.have.length(1)
+
+    await orders.eraseKey('ada', NOW)
+    await orders.erasures.gone()
+    expect([cluster.filesWith(SECRET), bucket.keysWith(SECRET)]).to.deep.equal([[], []])
+  })
+
+  it('says until when a lock keeps the objects that a restore has cut off, once they are discarded', async () => {
+    await cluster.stop()
+    cluster = await VirtualCluster.start(3, { hasArchive: true })
+    const { memory } = cluster.world.bucket
+    memory.versioning = { lockMs: 3_600_000 }
+    client = await cluster.operator()
+    await client.cluster.archive.enable()
+    const { id } = await create('orders', { partitions: 2 })
+    cluster = await restoredCluster(cluster, { hasArchive: true }, async () => {
+      for (const partition of (await client.openStream('orders')).partitions) {
+        await partition.append({ key: 'ada', value: SECRET })
+      }
+      await client.cluster.archive.flush({ stream: id })
+    })
+    client = await cluster.operator()
+    await client.cluster.archive.enable({ takeOver: true })
+    orders = await client.openStream('orders')
+    await orders.eraseKey('ada', NOW)
+    expect(leftInCluster(await erasedInCluster(orders)).join()).to.contain('catenary archive discard')
+
+    expect((await failureOf(client.cluster.archive.discard(id))).message).to.contain('it keeps a version')
+    const { places } = await erasedInCluster(orders)
+    const ofArchive = places.filter(({ kind }) => kind === 'archive').map(({ state, until }) => [state, until != null])
+    expect(ofArchive).to.deep.include(['kept', true]).and.not.deep.include(['action', false])
+  })
+
+  it("isn't done for a reference that no erasure has", async () => {
+    const [{ height } = { height: 0 }] = await orders.eraseKey('ada', { reference: 'T-8' })
+    await orders.erasures.cancel(height)
+
+    for (const reference of ['T-8', 'mistyped']) {
+      for (const call of ['gone', 'report'] as const) {
+        expect((await failureOf(orders.erasures[call]({ reference }))).message).to.contain('has no erasure with the')
+      }
+    }
   })
 
   it('waits for each backup, keeps an earlier erasure done, and forgets a deleted backup', async () => {

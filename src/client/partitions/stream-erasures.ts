@@ -1,3 +1,4 @@
+import { InvalidArgumentError } from '../../base/errors.js'
 import { checkDone, joinedReport } from '../admin/erasure-reports.js'
 import { signalOf } from '../options.js'
 import type { ErasureEvidence, Height } from '../../chain/index.js'
@@ -45,19 +46,22 @@ export class StreamErasures {
   /**
    * Returns how far the erasures are in each place that the cluster knows: the nodes, the archive, the streams with
    * copies, the backups and former nodes. Every node signs its part. `reportLines` formats the result.
+   *
+   * @throws {InvalidArgumentError} if no recent erasure has the `reference`
    */
   async report (options?: ReportOptions): Promise<ErasureReport> {
-    return joinedReport(await this.#each(options, async ({ erasures }) => await erasures.report(options)))
+    return checkedReport(await this.#each(options, async ({ erasures }) => await erasures.report(options)))
   }
 
   /**
    * Waits until the erasures are done, so that no place that the cluster knows has their data. It waits for pending
    * requests, for nodes that are down, and for the next run of each backup. `onProgress` shows what is left.
    *
-   * @throws {InvalidArgumentError} naming the places, if only actions of people remain, or data that has to be kept
+   * @throws {InvalidArgumentError} naming the places, if only actions of people remain, or data that has to be kept.
+   *   It is also thrown if no recent erasure has the `reference`
    */
   async gone (options?: GoneOptions): Promise<ErasureReport> {
-    const report = joinedReport(await this.#each(options, async ({ erasures }) => await erasures.settled(options)))
+    const report = checkedReport(await this.#each(options, async ({ erasures }) => await erasures.settled(options)))
     checkDone(report)
 
     return report
@@ -79,4 +83,17 @@ export class StreamErasures {
   async #each<T> (options: CallOptions | undefined, work: (partition: Partition) => Promise<T>): Promise<T[]> {
     return await this.#partitions.eachCurrent(signalOf(options), work)
   }
+}
+
+/** Joins the reports of the partitions. An unknown reference has no places, which mustn't count as done. */
+function checkedReport (reports: readonly ErasureReport[]): ErasureReport {
+  const report = joinedReport(reports)
+  if (report.reference != null && report.statements.every(({ places }) => places.length === 0)) {
+    throw new InvalidArgumentError(
+      `${report.name} has no erasure with the reference ${report.reference}. It may be mistyped, canceled, lost in a ` +
+        'restore, or too old to be reported alone. Check erasures.list(), or omit the reference'
+    )
+  }
+
+  return report
 }

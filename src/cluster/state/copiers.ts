@@ -4,10 +4,12 @@
  * destroy a record nor hide a copy.
  */
 import { CatalogFullError, InvalidArgumentError, NotAllowedError, StreamNotFoundError } from '../../base/errors.js'
+import { groupBy } from '../../base/group-by.js'
 import { countNodes } from '../../base/members.js'
 import { without } from '../../chain/heights.js'
 import { CopiersPart as PbCopiersPart } from '../../chain/pb/catalog.pb.js'
 import { decodeRuns, encodeRuns } from '../../chain/run-codec.js'
+import { NOTHING_SEARCHED } from '../../protocols/admin/nothing-searched.js'
 import { access } from './access.js'
 import { sorted } from './catalog-module.js'
 import { nodeOfPeer } from './cells.js'
@@ -182,22 +184,30 @@ function copiersTo ({ all, targets }: Copiers, stream: StreamId): Copier[] {
   return [...all.values()].filter(({ target }) => target === stream || target === whole)
 }
 
-/** Returns the target with the progress that enough nodes have reported, and records what they couldn't search. */
+/**
+ * Returns the target with the progress that enough nodes have reported, and records what they couldn't search. They
+ * must agree on that: a lower `searchedFrom` would hide trimmed copies, and a higher one would stay in the catalog, and
+ * keep the erasure waiting for records that were searched.
+ */
 function advanced (target: TargetRecord, context: ApplyContext): TargetRecord {
+  const needed = witnessesNeeded(context)
   const furthest = target.reports.toSorted((a, b) => b.below - a.below)
-  const searchedBelow = furthest[witnessesNeeded(context) - 1]?.below ?? 0
+  const agreeing = [...groupBy(furthest, ({ searchedFrom }) => searchedFrom).values()]
+  const searchedBelow = Math.max(...agreeing.map(reports => reports[needed - 1]?.below ?? 0))
   if (searchedBelow <= target.searchedBelow) {
     return target
   }
-  const witnesses = furthest.filter(({ below }) => below >= searchedBelow)
-  const searchedFrom = witnesses.flatMap(report => report.searchedFrom ?? [])
-  if (searchedFrom.length === 0) {
-    return { ...target, searchedBelow }
+  const witnesses = agreeing.find(reports => reports[needed - 1]?.below === searchedBelow)!
+    .filter(({ below }) => below >= searchedBelow)
+  const { searchedFrom } = witnesses[0]!
+  const searched = { ...target, searchedBelow, wasPurged: searchedFrom === NOTHING_SEARCHED }
+  if (searchedFrom == null) {
+    return searched
   }
-  addSearch(context.part(searches), target.stream, context.height, Math.max(...searchedFrom))
+  addSearch(context.part(searches), target.stream, context.height, searchedFrom)
   const since = Math.min(...witnesses.map(report => report.since))
 
-  return { ...target, searchedBelow, passes: withStep(target.passes, context.height, since, Math.min) }
+  return { ...searched, passes: withStep(target.passes, context.height, since, Math.min) }
 }
 
 /** Returns the entries after these sources' erasures have been added to them. */
@@ -227,7 +237,17 @@ function witnessesNeeded ({ part }: ApplyContext): number {
 }
 
 function unsearchedTarget (stream: StreamId, whole: StreamId): TargetRecord {
-  return { stream, whole, searchedBelow: 0, reports: [], passes: [], untraced: [], kept: [], keptEnd: 0 }
+  return {
+    stream,
+    whole,
+    searchedBelow: 0,
+    reports: [],
+    passes: [],
+    untraced: [],
+    kept: [],
+    keptEnd: 0,
+    wasPurged: false
+  }
 }
 
 /** Deletes a copier, and the partitions to which only that copier has written. */

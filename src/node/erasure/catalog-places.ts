@@ -13,9 +13,10 @@ import type { Height, StreamId } from '../../chain/index.js'
 import type { LeftInBackup } from '../../chain/pb/catalog.pb.js'
 import type { CatalogActor } from '../../cluster/catalog.js'
 import type { Copier } from '../../cluster/state/copiers.js'
-import type { Erasure } from '../../cluster/state/erasures.js'
+import type { CoveredRequest, MergedRequests } from './merged-requests.js'
 
-const ERASE_THERE = `Find them, and run catenary stream erase ${THE_STREAM} with the same reference`
+const ERASE_COMMAND = `catenary stream erase ${THE_STREAM} with the same reference`
+const ERASE_THERE = `Find them, and run ${ERASE_COMMAND}`
 
 export interface CatalogPlacesOptions {
   /** peer id of this cell */
@@ -27,14 +28,25 @@ export interface CatalogPlacesOptions {
 /** The requests that are still pending, and those whose search has to be repeated. */
 export class Requests implements DataPlace {
   readonly #options: CatalogPlacesOptions
+  readonly #merged: MergedRequests
 
-  constructor (options: CatalogPlacesOptions) {
+  constructor (options: CatalogPlacesOptions, merged: MergedRequests) {
     this.#options = options
+    this.#merged = merged
   }
 
-  entries ([stream]: readonly StreamId[]): PlaceEntry[] {
-    const all = this.#options.catalog.erasuresOf(stream!).filter(({ canceled }) => canceled == null)
-    const pending = all.filter(isPending).map(({ height: request, dueAt: until }): PlaceEntry => (
+  entries ([root, ...targets]: readonly StreamId[]): PlaceEntry[] {
+    return [
+      ...this.#pending(root!),
+      ...this.#toRepeat(root!, 'Repeat the erasure'),
+      ...targets.flatMap(target => this.#toRepeat(target, ERASE_THERE))
+    ]
+  }
+
+  #pending (stream: StreamId): PlaceEntry[] {
+    return this.#options.catalog.erasuresOf(stream).filter(isPending).map((
+      { height: request, dueAt: until }
+    ): PlaceEntry => (
       {
         kind: 'request',
         name: `the request ${request}`,
@@ -44,14 +56,19 @@ export class Requests implements DataPlace {
         until
       }
     ))
-    // A later search with the same reference replaces an earlier one.
-    const searches = new Map(all.filter(one => one.searchedFrom != null).map(one => [one.reference, one]))
+  }
 
-    return [...pending, ...[...searches.values()].flatMap(erasure => this.#unsearched(erasure))]
+  #toRepeat (stream: StreamId, remedy: string): PlaceEntry[] {
+    const recent = this.#options.catalog.erasuresOf(stream)
+      .filter(({ canceled, searchedFrom }) => canceled == null && searchedFrom != null)
+    // A later search with the same reference replaces an earlier one.
+    const newest = new Map([...this.#merged.doubtfulSearches(stream), ...recent].map(one => [one.reference, one]))
+
+    return [...newest.values()].flatMap(search => this.#unsearched(search, remedy))
   }
 
   /** Returns an entry if the stream has records that the erasure's search couldn't see. */
-  #unsearched ({ stream, height: request, searchedFrom = 0 }: Erasure): PlaceEntry[] {
+  #unsearched ({ stream, height: request, searchedFrom = 0 }: CoveredRequest, remedy: string): PlaceEntry[] {
     const { catalog } = this.#options
     const named = catalog.byStream(stream)
     const place = { kind: 'stream', stream, request } as const
@@ -66,7 +83,7 @@ export class Requests implements DataPlace {
       return []
     }
 
-    return [{ ...place, state: 'action', detail: "records are back that the search couldn't see. Repeat the erasure" }]
+    return [{ ...place, state: 'action', detail: `records are back that the search couldn't see. ${remedy}` }]
   }
 
   /** Returns a stream's first kept height if a recovery has followed a request, and otherwise Infinity. */
@@ -128,11 +145,14 @@ export class Targets implements DataPlace {
     const { untraced, kept, keptEnd, whole } = catalog.copyGraph().target(about)!
     const head = heads.of(about)
     if (head == null) {
-      return [] // It is purged.
+      return [] // It is purged, and the nodes record that as a search.
     }
     const place = { kind: 'stream', about } as const
     const action = { ...place, state: 'action', isSettledByErasure: true } as const
-    const isTrimmedAway = startHeightOf(head.descriptor) >= keptEnd
+    // Only a search in the target makes its trimmed files and the backups' older runs count.
+    const ofKept: PlaceEntry = startHeightOf(head.descriptor) >= keptEnd
+      ? { ...action, detail: `trimmed files and backups may still have its copies. Run ${ERASE_COMMAND}` }
+      : { ...place, state: 'kept', detail: "its copies aren't erasable, and stay until a trim" }
 
     return [
       ...copiers.filter(({ kind, source }) => kind === 'transactions' && about === whole && catalog.lastDue.has(source))
@@ -142,9 +162,7 @@ export class Targets implements DataPlace {
       ...untraced.map(({ source: stream, since, below }) => (
         { ...action, stream, since, below, detail: `it has results of records that are gone. ${ERASE_THERE}` }
       )),
-      ...(isTrimmedAway ? [] : kept).map(({ source: stream, since, below }): PlaceEntry => (
-        { ...place, state: 'kept', stream, since, below, detail: "its copies aren't erasable, and stay until a trim" }
-      )),
+      ...kept.map(({ source: stream, since, below }) => ({ ...ofKept, stream, since, below })),
       ...copiers.map((copier): PlaceEntry => ({ ...place, state: 'done', detail: describeCopies(copier) }))
     ]
   }

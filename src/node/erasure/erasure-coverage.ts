@@ -6,15 +6,17 @@ import { groupBy } from '../../base/group-by.js'
 import { isPending } from '../../cluster/state/erasures.js'
 import { stepsSince } from '../../cluster/state/steps.js'
 import { isMerged } from '../../protocols/admin/merged-erasure.js'
+import { answers } from './merged-requests.js'
 import type { PlaceEntry } from '../../actors/maintenance/data-place.js'
 import type { Height, StreamId } from '../../chain/index.js'
 import type { CatalogActor } from '../../cluster/catalog.js'
 import type { Erasure } from '../../cluster/state/erasures.js'
+import type { CoveredRequest, MergedRequests } from './merged-requests.js'
 
 /** An entry with the erasures that it concerns, of which there is at least one. */
 export interface CoveredEntry {
   readonly entry: PlaceEntry
-  readonly erasures: readonly Erasure[]
+  readonly erasures: readonly CoveredRequest[]
   /** the height in the catalog from which due erasures are concerned */
   readonly since: Height
   /** true if the entry doesn't concern all erasures from `since` on */
@@ -23,8 +25,8 @@ export interface CoveredEntry {
 
 /** An erasure that a person has requested in a stream with copies, because the nodes couldn't find these. */
 interface FollowUp {
-  readonly request: Erasure
-  readonly original: Erasure
+  readonly request: CoveredRequest
+  readonly original: CoveredRequest
 }
 
 export class ErasureCoverage {
@@ -33,14 +35,16 @@ export class ErasureCoverage {
   /** the partition's erasures that the report is about, without canceled ones */
   readonly erasures: readonly Erasure[]
   readonly #catalog: CatalogActor
+  readonly #merged: MergedRequests
   readonly #root: StreamId
   readonly #covered: ReadonlySet<StreamId>
   readonly #requests = new Map<StreamId, readonly Erasure[]>()
   readonly #followUps: FollowUp[] = []
 
   /** @param reference - only covers the erasures with this reference @default all */
-  constructor (catalog: CatalogActor, root: StreamId, reference?: string) {
+  constructor (catalog: CatalogActor, merged: MergedRequests, root: StreamId, reference?: string) {
     this.#catalog = catalog
+    this.#merged = merged
     this.#root = root
     this.#covered = new Set([root, ...catalog.copyGraph().after([root])])
     this.streams = [...this.#covered]
@@ -59,7 +63,7 @@ export class ErasureCoverage {
   #cover (entry: PlaceEntry): CoveredEntry {
     const { request, below = Infinity } = entry
     if (request != null) {
-      const erasures = this.erasures.filter(({ height }) => height === request)
+      const erasures = this.#ofRequest(entry.stream ?? this.#root, request)
       return { entry, erasures, since: erasures[0]?.due ?? 0, isSelective: true }
     }
     const since = this.#sinceInRoot(entry)
@@ -71,20 +75,35 @@ export class ErasureCoverage {
     return { entry, erasures, since, isSelective: below < Infinity && !erasures.some(isMerged) }
   }
 
+  /** Returns the erasure that a request is. For a request in a target, returns the erasures that it answers. */
+  #ofRequest (stream: StreamId, height: Height): CoveredRequest[] {
+    const older = this.#merged.doubtfulSearches(stream)
+    if (stream === this.#root) {
+      return [...this.erasures.some(isMerged) ? older : [], ...this.erasures].filter(one => one.height === height)
+    }
+    const isOlder = older.some(one => one.height === height)
+    const { reference } = (isOlder ? older : this.#requestsOf(stream)).find(one => one.height === height) ?? {}
+
+    return this.#followUps
+      .filter(({ request }) => request.stream === stream)
+      .filter(({ request }) => request.reference === reference || (isOlder && isMerged(request)))
+      .map(({ original }) => original)
+  }
+
   /** Returns what is left of an entry that a person settles by erasing in its stream too. */
   #settle (entry: PlaceEntry): CoveredEntry[] {
     const covered = this.#cover(entry)
-    // The references of merged erasures are no longer in the catalog's state.
-    const originals = covered.erasures.filter(erasure => !isMerged(erasure))
-    const partitions = originals.length === 0 ? [] : this.#catalog.partitionsOf(entry.about!)
-    const byReference = partitions.map(({ stream }) => groupBy(this.#requestsOf(stream), ({ reference }) => reference))
-    const unsettled: Erasure[] = []
+    const named = covered.erasures.length === 0 ? [] : this.#catalog.partitionsOf(entry.about!)
+    const partitions = named.map(({ stream }) => stream)
+    const originals = covered.erasures.flatMap(one => isMerged(one) ? this.#unmerged(one, covered, partitions) : one)
+    const byReference = partitions.map(stream => groupBy(this.#requestsOf(stream), ({ reference }) => reference))
+    const unsettled: CoveredRequest[] = []
     const pending: CoveredEntry[] = []
     for (const original of originals) {
-      // Without a reference, only a later request can be meant as an answer.
-      const isAnswer = ({ height }: Erasure): boolean =>
-        original.reference === '' ? height > original.height : height !== original.height
-      const requests = byReference.flatMap(ofPartition => ofPartition.get(original.reference)?.find(isAnswer) ?? [])
+      const isAnswer = (request: Erasure): boolean => answers(request, original)
+      const alike = byReference.map(ofPartition => ofPartition.get(original.reference) ?? [])
+      // Without a reference, the requests after the first answer are probably about other people.
+      const requests = alike.flatMap(all => original.reference === '' ? all.find(isAnswer) ?? [] : all.filter(isAnswer))
       if (requests.length === 0) {
         unsettled.push(original)
       }
@@ -103,6 +122,23 @@ export class ErasureCoverage {
     }
 
     return [{ ...covered, erasures: unsettled, isSelective: true }, ...pending]
+  }
+
+  /**
+   * Returns the merged erasures that an entry concerns, except for those whose answers are merged too. It isn't known
+   * which answer is whose then, so whatever is left of one of them concerns all merged erasures.
+   */
+  #unmerged (
+    merged: CoveredRequest,
+    { entry, since }: CoveredEntry,
+    partitions: readonly StreamId[]
+  ): CoveredRequest[] {
+    for (const request of partitions.flatMap(stream => this.#requestsOf(stream).filter(isMerged))) {
+      this.#followUps.push({ request, original: merged })
+    }
+
+    return this.#merged.unanswered(this.#root, partitions)
+      .filter(({ due }) => due! >= since && due! < (entry.below ?? Infinity))
   }
 
   /** Returns the height from which the root's due erasures are concerned by an entry; Infinity if none is. */

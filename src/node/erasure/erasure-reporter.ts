@@ -6,6 +6,7 @@ import { digestOfErasures, groupOfStream, groupStreamName, kindOf, wholeNameOf }
 import { LEFT_MAX } from '../../chain/pb/options.pb.js'
 import { Backups, FormerNodes, Requests, Targets } from './catalog-places.js'
 import { ErasureCoverage } from './erasure-coverage.js'
+import { MergedRequests } from './merged-requests.js'
 import { dueErasureAt } from '../services/erasures.js'
 import type { Erasure } from '../../cluster/state/erasures.js'
 import type { Access } from '../../access/access.js'
@@ -29,11 +30,14 @@ type Stated = Omit<ErasureStatement, 'cluster' | 'peerId' | 'incarnation' | 'non
 
 export class ErasureReporter {
   readonly #options: ErasureReporterOptions
+  readonly #merged: MergedRequests
   readonly #places: ReadonlyArray<Requests | Targets | Backups | FormerNodes>
 
   constructor (options: ErasureReporterOptions) {
     this.#options = options
-    this.#places = [new Requests(options), new Targets(options), new Backups(options), new FormerNodes(options)]
+    this.#merged = new MergedRequests(options.catalog)
+    const requests = new Requests(options, this.#merged)
+    this.#places = [requests, new Targets(options), new Backups(options), new FormerNodes(options)]
   }
 
   /**
@@ -45,7 +49,7 @@ export class ErasureReporter {
   async state (stream: StreamId, reader: string, reference?: string): Promise<Stated> {
     const { catalog, eraser, members } = this.#options
     const asOf = catalog.end
-    const coverage = new ErasureCoverage(catalog, stream, reference)
+    const coverage = this.coverageOf(stream, reference)
     const due = coverage.erasures.filter(erasure => erasure.due != null)
     const erasuresDigest = this.#digestOf(stream, reference == null ? undefined : due)
     // The catalog is asked first. A copy that it counts as found is then certain to be among this node's own work.
@@ -66,6 +70,11 @@ export class ErasureReporter {
       members: members.cells().map(({ peerId }) => ({ peerId, name: catalog.member(peerId)?.name ?? peerId })),
       erasuresDigest
     }
+  }
+
+  /** @param reference - only covers the erasures with this reference @default all */
+  coverageOf (stream: StreamId, reference?: string): ErasureCoverage {
+    return new ErasureCoverage(this.#options.catalog, this.#merged, stream, reference)
   }
 
   /** Returns the entries of the places for which the catalog answers. */

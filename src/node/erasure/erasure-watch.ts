@@ -1,7 +1,6 @@
 /** Finds the oldest erasure that waits for a backup, a stream with copies or a person, so that an alert can fire. */
 import { Job } from '../../actors/runtime/job.js'
 import { nextTurn } from '../../base/clock.js'
-import { ErasureCoverage } from './erasure-coverage.js'
 import type { JobOptions } from '../../actors/runtime/job.js'
 import type { Timestamp } from '../../chain/index.js'
 import type { CatalogActor } from '../../cluster/catalog.js'
@@ -12,7 +11,7 @@ const LOOK_EVERY_MS = 5 * 60_000
 
 export interface ErasureWatchOptions extends JobOptions {
   readonly catalog: CatalogActor
-  readonly erasureReporter: Pick<ErasureReporter, 'inCatalog'>
+  readonly erasureReporter: Pick<ErasureReporter, 'coverageOf' | 'inCatalog'>
 }
 
 export class ErasureWatch extends Job {
@@ -34,7 +33,7 @@ export class ErasureWatch extends Job {
       if (signal.aborted) {
         return
       }
-      const coverage = new ErasureCoverage(catalog, stream)
+      const coverage = erasureReporter.coverageOf(stream)
       // Kept data is no reason for an alert, because no operator can change that.
       const unfinished = erasureReporter.inCatalog(coverage)
         .filter(({ kind, state }) => kind !== 'request' && (state === 'waiting' || state === 'action'))

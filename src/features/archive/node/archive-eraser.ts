@@ -57,7 +57,7 @@ interface Check {
   left: readonly ListedObject[]
   /** the ends of the locks that have kept the others */
   lockEnds?: LockEnds | undefined
-  /** the keys of the objects that a recovery has cut off, in all partitions of the stream */
+  /** the keys of the objects that a recovery has cut off, and that no operator has discarded yet */
   cutOff?: readonly string[]
   /**
    * When the check began, or when it last made progress. Progress means finding another segment whose objects lack the
@@ -233,10 +233,13 @@ export class ArchiveEraser extends KeyedJob<StreamId> {
     check.isStuck = false
     await this.#objects.uploadsEnded(stream)
     await this.#claim.confirm(signal)
-    check.cutOff = await this.#cutOffKeys(stream, isSuspect, signal)
-    const left = catalog.isPurged(stream)
+    const cutOff = await this.#cutOffObjects(stream, isSuspect, signal)
+    check.cutOff = cutOff.filter(({ version }) => version == null).map(({ key }) => key)
+    const discarded = await this.#withoutRemovable(deletedVersions(cutOff), () => true)
+    const own = catalog.isPurged(stream)
       ? await this.#leftOfPurged(stream, signal)
       : [...await this.#unsearched.remove(stream, signal), ...await this.#checkSegments(stream, check)]
+    const left = [...own, ...discarded]
     check.left = await this.#locks.unlocked(left, signal)
     check.lockEnds = this.#locks.endsOf(left)
     check.isStuck ||= left.length + check.cutOff.length > 0 && check.left.every(({ version }) => version != null)
@@ -277,19 +280,19 @@ export class ArchiveEraser extends KeyedJob<StreamId> {
   }
 
   /**
-   * Returns the keys of the objects that a recovery or a restore has cut off, in all partitions of a stream. To save
+   * Returns the objects and versions that a recovery or a restore has cut off, in all partitions of a stream. To save
    * listings, a partition is only listed if it was recovered, or if erased data has remained in it after the last
    * attempt. The latter finds a history that was cut off without a recovery, by restoring the nodes from a snapshot.
    */
-  async #cutOffKeys (stream: StreamId, isSuspect: boolean, signal: AbortSignal): Promise<string[]> {
-    const keys: string[][] = []
+  async #cutOffObjects (stream: StreamId, isSuspect: boolean, signal: AbortSignal): Promise<ListedObject[]> {
+    const objects: ListedObject[][] = []
     for (const { stream: partition } of this.#runtime.catalog.partitionsOf(stream)) {
       if (this.#isRecoveredHere(partition) || (partition === stream && isSuspect)) {
-        keys.push(await this.#cutOff.keysOf(partition, signal))
+        objects.push(await this.#cutOff.objectsOf(partition, signal))
       }
     }
 
-    return keys.flat()
+    return objects.flat()
   }
 
   /**

@@ -10,7 +10,7 @@ import { inParallel } from '../../../base/in-parallel.js'
 import { decodeGenesis } from '../../../chain/index.js'
 import { sealedBelow } from './archive-runtime.js'
 import type { SegmentObject } from '../store/layout.js'
-import type { ObjectStore } from '../store/object-store.js'
+import type { ListedObject, ObjectStore } from '../store/object-store.js'
 import type { StreamId } from '../../../chain/index.js'
 import type { ArchiveRuntime } from './archive-runtime.js'
 import type { ArchiveSweeper } from './archive-sweeper.js'
@@ -42,27 +42,32 @@ export class CutOffObjects {
     this.#sweeper = sweeper
   }
 
-  /**
-   * Returns the keys of a partition's cut-off objects. For partition 0, the result also includes all objects of the
-   * stream's partitions that the catalog no longer knows after a restore.
-   */
+  /** Returns the keys of the result of `objectsOf`, in order. */
   async keysOf (stream: StreamId, signal: AbortSignal): Promise<string[]> {
+    return [...new Set((await this.objectsOf(stream, signal)).map(({ key }) => key))].sort()
+  }
+
+  /**
+   * Returns a partition's cut-off objects, and the versions of deleted ones. For partition 0, the result also includes
+   * all objects of the stream's partitions that the catalog no longer knows after a restore.
+   */
+  async objectsOf (stream: StreamId, signal: AbortSignal): Promise<ListedObject[]> {
     const sealed = sealedBelow(this.#runtime, stream)
     const { objects } = await listStream(this.#store, stream, { versions: true, signal })
     const own = new Set(await this.#sweeper.own(stream, objects.filter(({ number }) => number < sealed)))
-    const keys = new Set<string>()
+    const found: ListedObject[] = []
     for (const object of objects) {
       if (object.number < sealed ? !own.has(object) : await this.#isBeforeRecovery(object, signal)) {
-        keys.add(object.key)
+        found.push(object)
       }
     }
     for (const lost of await this.#lostPartitionsOf(stream, signal)) {
-      for await (const { key } of this.#store.list(`streams/${lost}/`, { versions: true, signal })) {
-        keys.add(key)
+      for await (const object of this.#store.list(`streams/${lost}/`, { versions: true, signal })) {
+        found.push(object)
       }
     }
 
-    return [...keys].sort()
+    return found
   }
 
   /**

@@ -121,9 +121,26 @@ export class TargetSearch {
     const { catalog } = this.#options
     const graph = catalog.copyGraph()
     const open = graph.open(this.#stream)
-    const below = graph.ifCurrent(this.#stream, this.#reports().own?.below ?? 0)
+    const below = this.#isOutdated() ? 0 : graph.ifCurrent(this.#stream, this.#reports().own?.below ?? 0)
 
     return open.some(({ source }) => catalog.lastDue.get(source)! >= below) ? open : []
+  }
+
+  /**
+   * Returns true if this node has to search again, because the partition was purged since. It also has to if another
+   * node has reported later, and could see other records, as after a trim. Two reports only count if they agree.
+   */
+  #isOutdated (): boolean {
+    const { own, others } = this.#reports()
+    if (this.#options.catalog.isPurged(this.#stream)) {
+      return own?.searchedFrom !== NOTHING_SEARCHED
+    }
+    const searchedBelow = this.#options.catalog.copyGraph().searchedBelow(this.#stream)
+
+    return own != null &&
+      others.some(({ height, below, searchedFrom }) =>
+        height > own.height && below > searchedBelow && searchedFrom !== own.searchedFrom
+      )
   }
 
   #currentRound (): Round | undefined {

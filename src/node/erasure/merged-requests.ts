@@ -1,0 +1,90 @@
+/**
+ * Finds the merged requests that may still need a person. The catalog's state only counts merged requests, so they are
+ * read from the disk. That takes longer the older a stream is. So the few that matter are kept until the next merge.
+ */
+import { partOf } from '../../cluster/state/catalog-state.js'
+import { erasures } from '../../cluster/state/erasures.js'
+import { recoveries } from '../../cluster/state/recoveries.js'
+import { NOTHING_SEARCHED } from '../../protocols/admin/nothing-searched.js'
+import type { Height, StreamId } from '../../chain/index.js'
+import type { CatalogActor } from '../../cluster/catalog.js'
+import type { Erasure } from '../../cluster/state/erasures.js'
+
+/** What a report has to know of a request. */
+export type CoveredRequest = Pick<Erasure, 'height' | 'stream' | 'reference' | 'requestedAt' | 'due' | 'searchedFrom'>
+
+interface Recalled {
+  /** what the requests were selected from */
+  readonly inputs: string
+  readonly requests: readonly CoveredRequest[]
+}
+
+/** Returns true if a request in a stream with copies is what the report of `original` has asked a person for. */
+export function answers (request: CoveredRequest, original: CoveredRequest): boolean {
+  // Without a reference, only a later request can be meant as an answer.
+  return request.reference === original.reference &&
+    (original.reference === '' ? request.height > original.height : request.height !== original.height)
+}
+
+export class MergedRequests {
+  readonly #catalog: Pick<CatalogActor, 'dueErasures' | 'state'>
+  readonly #recalled = new Map<string, Recalled>()
+
+  constructor (catalog: Pick<CatalogActor, 'dueErasures' | 'state'>) {
+    this.#catalog = catalog
+  }
+
+  /** Returns a stream's merged requests that no merged request in these partitions of a target answers. */
+  unanswered (stream: StreamId, partitions: readonly StreamId[]): readonly CoveredRequest[] {
+    const counts = [stream, ...partitions].map(one => this.#countOf(one))
+
+    return this.#recall(`${stream} ${partitions[0]}`, counts.join(), () => {
+      const newest = new Map<string, CoveredRequest>()
+      for (const request of partitions.flatMap(partition => this.#read(partition))) {
+        if (request.height > (newest.get(request.reference)?.height ?? -1)) {
+          newest.set(request.reference, request)
+        }
+      }
+      return this.#read(stream).filter(original => !answers(newest.get(original.reference) ?? original, original))
+    })
+  }
+
+  /**
+   * Returns a stream's merged searches whose unsearched records may be back, because the stream was removed, or has had
+   * a recovery since. Of those with one reference, only the last counts.
+   */
+  doubtfulSearches (stream: StreamId): readonly CoveredRequest[] {
+    const { state } = this.#catalog
+    const { searchedFrom: highest = 0 } = partOf(state, erasures).merged.get(stream) ?? {}
+    const recoveredAt: Height = partOf(state, recoveries).get(stream)?.all.at(-1)?.height ?? -1
+    if (highest === 0 || (highest !== NOTHING_SEARCHED && recoveredAt === -1)) {
+      return []
+    }
+
+    return this.#recall(stream, `${this.#countOf(stream)} ${recoveredAt}`, () => {
+      const searches = this.#read(stream).filter(({ searchedFrom }) => searchedFrom != null)
+      return [...new Map(searches.map(search => [search.reference, search])).values()]
+        .filter(({ height, searchedFrom: from }) => from === NOTHING_SEARCHED || (from !== 0 && height < recoveredAt))
+    })
+  }
+
+  #recall (name: string, inputs: string, select: () => readonly CoveredRequest[]): readonly CoveredRequest[] {
+    if (this.#recalled.get(name)?.inputs !== inputs) {
+      this.#recalled.set(name, { inputs, requests: select() })
+    }
+
+    return this.#recalled.get(name)!.requests
+  }
+
+  /** The merged requests of a stream are those that became due first. */
+  #read (stream: StreamId): CoveredRequest[] {
+    return Array.from({ length: this.#countOf(stream) }, (_, index) => {
+      const { height, reference, requestedAt, due, searchedFrom } = this.#catalog.dueErasures.request(stream, index)
+      return { height, stream, reference, requestedAt, due, searchedFrom }
+    })
+  }
+
+  #countOf (stream: StreamId): number {
+    return partOf(this.#catalog.state, erasures).merged.get(stream)?.count ?? 0
+  }
+}

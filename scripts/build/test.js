@@ -20,6 +20,8 @@ const SUITES = {
   '--faults': ['simulation', 'powercut', 'model', 'end-to-end', 'faults', 'memory', 'siege', 'releases', 'tooling'],
   // the slowest files, each of which belongs to a job of .ci/jobs.json
   '--long': [
+    'simulation/erasure/many-seeds.test.ts',
+    'simulation/erasure/noticed-mistakes.test.ts',
     'simulation/node/mistakes.test.ts',
     'powercut/unsynced.test.ts',
     'end-to-end/all-copies.test.ts',

@@ -9,11 +9,13 @@ import { compressZstd } from '../../src/chain/packs/codecs.js'
 import { Codec, framesOf, hashOfKey, parsePack, seedOf, unpackFrames } from '../../src/chain/index.js'
 import { decompressRecords } from '../../src/features/kafka/wire/compression.js'
 import { freePorts } from '../../src/node/start/free-ports.js'
-import { filesWith } from '../cluster/data-files.js'
+import { contains, filesWith } from '../cluster/data-files.js'
 import { eventually } from '../cluster/eventually.js'
 import { largeBuffersWith } from '../cluster/held-memory.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
+import { mountStore } from '../cluster/memory-directory.js'
 import { runCommand } from '../cluster/run-command.js'
+import { MemoryStore } from '../features/archive/memory-store.js'
 import { brokersAt, TransactionalClient } from '../features/kafka/transactional-client.js'
 import { erasedInCluster } from '../cluster/erasure-reports.js'
 import type { Client, Group, Stream } from '../../src/api/surface.js'
@@ -35,6 +37,9 @@ interface Copier {
 
 describe('erasing a record', () => {
   const logged: string[] = []
+  /** The archive and the backup are in buckets that keep the versions of overwritten objects. */
+  const buckets = { archive: new MemoryStore(), backup: new MemoryStore() }
+  const unmounts: Array<() => void> = []
   let cluster: LocalCluster
   let client: Client
   let orders: Stream
@@ -55,9 +60,27 @@ describe('erasing a record', () => {
     await orders.append({ key: 'ada', value: `an order of ${MARKER}.` }, { ack: 'all' })
   }
   const textOf = async (name: string): Promise<string> => await catenary(`read ${name} --json`)
+  /** Returns the files, objects and earlier versions that contain a text, by their paths in the cluster's directory. */
+  const holdersOf = async (text: string | Uint8Array): Promise<Map<string, Buffer>> => {
+    const found = new Map<string, Buffer>()
+    for (const path of await filesWith(cluster.dir, text)) {
+      found.set(relative(cluster.dir, path), await readFile(path).catch(() => Buffer.alloc(0)))
+    }
+    for (const [name, { objects, versions }] of Object.entries(buckets)) {
+      const earlier = versions.map(one => [`version ${one.version} of ${one.key}`, one] as const)
+      for (const [key, { data }] of [...objects, ...earlier]) {
+        const bytes = Buffer.from(data.buffer, data.byteOffset, data.length)
+        if (contains(bytes, text)) {
+          found.set(`${name}/${key}`, bytes)
+        }
+      }
+    }
+    return found
+  }
+  const pathsWith = async (text: string | Uint8Array): Promise<string[]> => [...(await holdersOf(text)).keys()]
   /** Returns the marker once for each file with it whose path matches. */
   const inFiles = async (path: RegExp): Promise<string> =>
-    (await filesWith(cluster.dir, MARKER)).filter(file => path.test(file)).map(() => MARKER).join()
+    (await pathsWith(MARKER)).filter(file => path.test(file)).map(() => MARKER).join()
   /** Returns the marker if an index whose path matches has the hash of its key. Indexes have no data. */
   const inIndexes = async (path: RegExp): Promise<string> => {
     const hash = Buffer.from(Int32Array.of(hashOfKey(Buffer.from('ada'))).buffer)
@@ -201,6 +224,15 @@ describe('erasing a record', () => {
       },
       read: async () => await textOf('orders.dead')
     },
+    'trimmed files and objects': {
+      copy: async () => {
+        const notes = await client.createStream('notes', { content: 'records', ...SMALL })
+        await notes.append({ key: 'ada', value: MARKER }, { ack: 'all' })
+        await client.cluster.archive.flush({ stream: notes.id })
+        await notes.trim({ before: 'end' })
+      },
+      read: async () => await inFiles(new RegExp((await client.openStream('notes')).id))
+    },
     'reasons of dead letters': {
       copy: async () => {
         const group = orders.group('billing', { from: 'start', maxDeliveries: 1 })
@@ -302,6 +334,10 @@ describe('erasing a record', () => {
       hasArchive: true,
       onLog: ({ message }) => logged.push(message)
     })
+    for (const [name, bucket] of Object.entries(buckets)) {
+      bucket.versioning = {}
+      unmounts.push(mountStore(join(cluster.dir, name), bucket))
+    }
     client = await cluster.operator()
     await catenary('archive enable')
     orders = await client.createStream('orders', { keyIndex: true, ...SMALL })
@@ -315,6 +351,7 @@ describe('erasing a record', () => {
     refunding?.close()
     await liveReader?.body?.cancel()
     await cluster.stop()
+    unmounts.forEach(unmount => unmount())
   })
 
   it('is tested with everything that the architecture lists as a copy', async () => {
@@ -337,10 +374,11 @@ describe('erasing a record', () => {
     await catenary('stream erase parcels --record-key ada --now --no-tombstone')
     await catenary('stream erase users --record-key ada --now')
     await catenary('stream erase hooks --record-key ada --now')
+    await catenary('stream erase notes --record-key ada --now')
     await catenary('stream erase letters --record-key ada --now')
     await catenary('stream erase trail --record-key ada --now --no-tombstone')
     await Promise.all(
-      ['orders', 'chat', 'parcels', 'users', 'hooks', 'letters', 'trail', 'invoices', 'orders.dead'].map(
+      ['orders', 'chat', 'parcels', 'users', 'hooks', 'notes', 'letters', 'trail', 'invoices', 'orders.dead'].map(
         async name => {
           await erasedInCluster(await client.openStream(name))
         }
@@ -354,14 +392,14 @@ describe('erasing a record', () => {
     for (const [name, { read }] of Object.entries(others)) {
       expect(await read(), `${name}, afterwards`).not.to.contain(MARKER)
     }
-    expect(await filesWith(cluster.dir, MARKER)).to.deep.equal([])
+    expect(await pathsWith(MARKER)).to.deep.equal([])
     expect(await refunding!.end('commit')).to.equal(0)
     // a commit is answered after five seconds, even if its records are still being written
     await eventually('the open transaction is written', async () => (await textOf('refunds')).includes(LAST))
     expect(logged.filter(line => line.includes(MARKER))).to.deep.equal([])
     // a manifest has the state of each group in base64
-    for (const manifest of await filesWith(join(cluster.dir, 'backup'), '"groups"')) {
-      const { groups } = JSON.parse(await readFile(manifest, 'utf8')) as { groups: Array<{ state: string }> }
+    for (const [, manifest] of [...await holdersOf('"groups"')].filter(([path]) => path.startsWith('backup'))) {
+      const { groups } = JSON.parse(manifest.toString()) as { groups: Array<{ state: string }> }
       expect(groups.filter(({ state }) => Buffer.from(state, 'base64').includes(MARKER))).to.deep.equal([])
     }
   })
@@ -376,17 +414,14 @@ describe('erasing a record', () => {
       await stream.append('x'.repeat(SEGMENT_BYTES / 10))
     }
     const kinds = async (text: string | Uint8Array): Promise<string[]> =>
-      (await filesWith(cluster.dir, text)).filter(path => !path.endsWith('journal'))
-        .map(path => `${/node|archive|backup/.exec(relative(cluster.dir, path))![0]}${extname(path)}`).sort()
+      (await pathsWith(text)).filter(path => !path.endsWith('journal'))
+        .map(path => `${/node|archive|backup/.exec(path)![0]}${extname(path)}`).sort()
     await eventually(
       'it is packed and archived',
       async () => (await kinds(secret)).join() === 'archive.segment,node.packed,node.packed,node.packed'
     )
     await catenary('backup backup')
-    const files = await Promise.all(
-      (await filesWith(cluster.dir, secret)).filter(path => !path.endsWith('journal'))
-        .map(async path => await readFile(path))
-    )
+    const files = [...await holdersOf(secret)].flatMap(([path, file]) => path.endsWith('journal') ? [] : [file])
     const packs = files.map(file => parsePack(file.subarray(file.readUInt32LE(8))))
     const frame = [...framesOf(unpackFrames(packs[0]!))].find(({ end }) => end > results[1]!.height)!
     expect([packs.length, frame.count, await kinds(seedOf(frame))]).to.deep.equal([5, 3, await kinds(secret)])
@@ -395,7 +430,7 @@ describe('erasing a record', () => {
     await erasedInCluster(stream)
     await catenary('backup backup')
 
-    expect([await filesWith(cluster.dir, secret), await filesWith(cluster.dir, seedOf(frame))]).to.deep.equal([[], []])
+    expect([await pathsWith(secret), await pathsWith(seedOf(frame))]).to.deep.equal([[], []])
     for (const { token } of [results[0]!, results[2]!]) {
       for (const source of ['', ' --archive archive', ' --archive backup']) {
         await writeFile(join(cluster.dir, 'proof.json'), await catenary(`prove visits ${token}${source}`))

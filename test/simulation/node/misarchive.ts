@@ -4,6 +4,7 @@ import { ArchiveEraser } from '../../../src/features/archive/node/archive-eraser
 import { ArchiveSweeper } from '../../../src/features/archive/node/archive-sweeper.js'
 import { LocalCopyRemover } from '../../../src/features/archive/node/local-copy-remover.js'
 import { SegmentObjects } from '../../../src/features/archive/node/segment-objects.js'
+import { patch } from '../patch.js'
 import type { StreamId } from '../../../src/chain/index.js'
 import type { SimBucket } from './sim-store.js'
 import type { BrokenNode } from './world.js'
@@ -21,16 +22,6 @@ export const ARCHIVE_MISTAKES: readonly BrokenNode[] = [
   'swept-without-delay',
   'unerased-object'
 ]
-
-/** Replaces a method until the returned function is called. */
-function patch<T extends object, K extends keyof T> (prototype: T, name: K, wrong: (right: T[K]) => T[K]): () => void {
-  const right = prototype[name]
-  prototype[name] = wrong(right)
-
-  return () => {
-    prototype[name] = right
-  }
-}
 
 /**
  * Makes these mistakes, until the returned function is called.

@@ -1,0 +1,16 @@
+/** Runs further seeds of the simulation of erasures. `CATENARY_TEST_SEED` moves them, so that each run has others. */
+import { TEST_SEED } from '../../seeds.js'
+import { ErasureSimulation } from './erasure-simulation.js'
+
+const SEEDS = 8
+
+describe('the simulation of erasures', () => {
+  for (let seed = SEEDS * TEST_SEED; seed < SEEDS * (TEST_SEED + 1); seed++) {
+    it(`finds no data of a done erasure, and every erasure ends: seed ${seed}`, async () => {
+      const trace: string[] = []
+      await new ErasureSimulation(seed, line => trace.push(line)).run().catch((cause: unknown) => {
+        throw new Error(`The run has failed after these steps:\n${trace.join('\n')}`, { cause })
+      })
+    })
+  }
+})

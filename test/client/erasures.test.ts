@@ -49,9 +49,9 @@ describe('a request to erase blocks', () => {
     log.seal(cluster.shards.slice(1))
 
     cluster.erasures = [{ ...erasure, nodes: [outside, first] }]
-    expect(await stream.parts.first.erasures.confirmedDue(signal)).to.have.length(0)
+    expect(await stream.parts.first.erasures.confirmedDue(signal, 0)).to.have.length(0)
     cluster.erasures = [{ ...erasure, nodes: [first, second] }]
-    expect(await stream.parts.first.erasures.confirmedDue(signal)).to.have.length(1)
+    expect(await stream.parts.first.erasures.confirmedDue(signal, 0)).to.have.length(1)
   })
 
   it('is forwarded without a majority of the shards only if all other nodes agree', async () => {
@@ -62,9 +62,9 @@ describe('a request to erase blocks', () => {
     cluster.node(0).isDown = true
 
     cluster.erasures = [{ ...erasure, nodes: [cluster.node(1).peerId] }]
-    expect(await stream.parts.first.erasures.confirmedDue(signal)).to.have.length(0)
+    expect(await stream.parts.first.erasures.confirmedDue(signal, 0)).to.have.length(0)
     cluster.erasures = [erasure]
-    expect(await stream.parts.first.erasures.confirmedDue(signal)).to.have.length(1)
+    expect(await stream.parts.first.erasures.confirmedDue(signal, 0)).to.have.length(1)
   })
 
   it('is confirmed by shards that a walk over the seals finds, which continues after an interruption', async () => {
@@ -82,7 +82,7 @@ describe('a request to erase blocks', () => {
       return seals(peer, { ...request, limit: 1 }, signal)
     }
 
-    expect((await rejection(stream.parts.first.erasures.confirmedDue(stop.signal))).message).to.equal('interrupted')
+    expect((await rejection(stream.parts.first.erasures.confirmedDue(stop.signal, 0))).message).to.equal('interrupted')
     asked.fill(-1)
     expect(await stream.parts.first.provenDescriptor(new AbortController().signal)).to.have.property('number', 2)
     expect(asked.find(from => from >= 0)).to.equal(1)

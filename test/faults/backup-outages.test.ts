@@ -85,7 +85,7 @@ describe('a backup of a cluster in trouble', () => {
 
     const unchanged = await backup(client, folder)
     expect(unchanged).to.include({ run: 3, streams: 4 })
-    expect(unchanged.bytes, 'the command that has recorded the previous run').to.be.below(500)
+    expect(unchanged.bytes, 'the commands that have recorded the previous run and its erasures').to.be.below(1000)
     await altered!.append('another record')
     await backup(client, folder)
     expect(await verifyBackup(folder)).to.deep.include({ run: 4, errors: [] })

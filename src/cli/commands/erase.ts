@@ -2,7 +2,7 @@
 import { readFile } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { NotAllowedError } from '../../base/errors.js'
-import { fromText, idToHash } from '../../chain/index.js'
+import { fromText, idToHash, ownNameOf } from '../../chain/index.js'
 import { DELAY_MS } from '../../client/admin/erasures.js'
 import {
   checkErasure,
@@ -150,10 +150,11 @@ async function eraseBlocks (
     }
   }
   for (const { partition, blocks, hasUnsearched } of found) {
-    output.note(`to erase: ${formatCount(blocks.length, 'record')} of ${partition.name}`)
+    const name = ownNameOf(partition.settings)
+    output.note(`to erase: ${formatCount(blocks.length, 'record')} of ${name}`)
     if (hasUnsearched === true) {
       output.note(
-        `${partition.name} has lost records, which can't be searched. The erasure is done once all files with those records are deleted`
+        `${name} has lost records, which can't be searched. The erasure is done once all files with those records are deleted`
       )
     }
   }
@@ -165,7 +166,8 @@ async function eraseBlocks (
   }
   const requested: NamedErasure[] = []
   for (const one of found) {
-    requested.push(...(await requestAll(one, options)).map(erasure => ({ ...erasure, name: one.partition.name })))
+    const name = ownNameOf(one.partition.settings)
+    requested.push(...(await requestAll(one, options)).map(erasure => ({ ...erasure, name })))
   }
 
   return requested
@@ -225,9 +227,8 @@ async function writeTombstones (
         : err
     })
     if (height != null) {
-      output.note(
-        `deleted the key in ${one.partition.name}: its tombstone at height ${height} still contains the key itself`
-      )
+      const name = ownNameOf(one.partition.settings)
+      output.note(`deleted the key in ${name}: its tombstone at height ${height} still contains the key itself`)
     }
   }
 }

@@ -1,6 +1,6 @@
 /** Finds the partitions whose erasures a command is about. The stream may be removed. */
 import { StreamNotFoundError, StreamRemovedError } from '../../base/errors.js'
-import { isHashId } from '../../chain/index.js'
+import { isHashId, ownNameOf } from '../../chain/index.js'
 import { ErasureReports } from '../../client/admin/erasure-reports.js'
 import type { Client, Stream } from '../../api/surface.js'
 import type { StreamId } from '../../chain/index.js'
@@ -21,7 +21,12 @@ export interface ErasedStream {
 export async function openErased (client: Client, nameOrId: string, signal: AbortSignal): Promise<ErasedStream> {
   try {
     const stream = await client.openStream(nameOrId, { signal })
-    return { stream, partitions: stream.parts.all }
+    const partitions = stream.parts.all.map(({ id, settings, erasures }) => ({
+      id,
+      name: ownNameOf(settings),
+      erasures
+    }))
+    return { stream, partitions }
   } catch (err) {
     if (!(err instanceof StreamNotFoundError || err instanceof StreamRemovedError)) {
       throw err

@@ -342,11 +342,10 @@ export class PartitionErasures extends ErasureReports {
    * Returns the erasures that are due, in the order in which they became due. The list ends where a majority of the
    * stream's shards no longer agrees on it, because a single malicious node could invent an erasure.
    *
-   * @param dueSince - returns those from this height in the catalog on, with their ranges @default the recent ones,
-   *   without their ranges
+   * @param dueSince - returns those from this height in the catalog on, with their ranges
    * @throws {BusyError} if too few nodes answer @internal
    */
-  async confirmedDue (signal: AbortSignal, dueSince?: Height): Promise<Erasure[]> {
+  async confirmedDue (signal: AbortSignal, dueSince: Height): Promise<Erasure[]> {
     const { stream } = this.#context
     const { lists, needed } = await erasureVotes(this.#context, signal, { dueSince })
     if (lists.length < needed) {

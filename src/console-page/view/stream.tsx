@@ -178,8 +178,17 @@ export function StreamPage (props: StreamPageProps): JSX.Element {
         : <Partitions state={props.state} groups={groups} parts={entry?.parts ?? []} views={views} />}
       {erasures.length === 0
         ? ''
-        : <Erasures name={name} erasures={erasures} reports={reports} isWhole={whole != null} />}
+        : <Erasures name={name} erasures={withRanges(erasures, due)} reports={reports} isWhole={whole != null} />}
     </main>
+  )
+}
+
+/** Adds the heights of the due erasures, which the nodes' summary lacks. */
+function withRanges (erasures: readonly StreamErasure[], due: readonly StreamErasure[]): StreamErasure[] {
+  const byHeight = new Map(due.map(({ height, ranges }) => [height, ranges]))
+
+  return erasures.map(erasure =>
+    isMerged(erasure) ? erasure : { ...erasure, ranges: byHeight.get(erasure.height) ?? erasure.ranges }
   )
 }
 

@@ -12,6 +12,7 @@ import { KafkaGroups } from './kafka-groups.js'
 import { permissionsOf } from './permissions.js'
 import { readPipelines } from './pipelines.js'
 import { merged } from './series.js'
+import { isMerged } from '../../protocols/admin/merged-erasure.js'
 import { FactReader } from './stream-facts.js'
 import { WriteRates } from './write-rates.js'
 import type { ErasureReport } from '../../client/admin/erasure-reports.js'
@@ -24,6 +25,8 @@ import type { Overview, StreamRow } from './overview.js'
 
 /** how often the main content of a page is read again, and everything else on it, in ms */
 const MAIN_MS = 3_000
+/** A page gets the erased heights of this many earlier erasures, and of all that become due while it is open. */
+const RANGED_ERASURES = 100
 const ASIDE_MS = 15_000
 /** how often an unfinished erasure is checked. Each check has every node sign a statement */
 const REPORTS_MS = 10_000
@@ -237,6 +240,7 @@ export class Pages {
   }
 
   #erasuresOf (name: string): Source {
+    let dueSince: number | undefined
     let readAsOf = -1
 
     return [MAIN_MS, async ({ catalogEnd }, signal) => {
@@ -252,17 +256,20 @@ export class Pages {
             (await erasures.summary(signal)).map(erasure => ({ ...erasure, partition: base + index }))
           )).flat()
             .sort((a, b) => a.height - b.height)
-        const dueCount = erasures.filter(({ due }) => due != null).length
+        const listed = erasures.filter(erasure => erasure.due != null && !isMerged(erasure))
+        dueSince ??= listed.map(({ due }) => due!).sort((a, b) => a - b).at(-RANGED_ERASURES) ?? 0
+        const since = dueSince
+        const wanted = listed.filter(({ due }) => due! >= since)
         const due =
           (await stream.parts.each(async (part, index) =>
-            erasures.some(({ due, partition }) => due != null && partition === base + index)
-              ? (await part.erasures.confirmedDue(signal).catch(() => [])).map(due => ({
+            wanted.some(({ partition }) => partition === base + index)
+              ? (await part.erasures.confirmedDue(signal, since).catch(() => [])).map(due => ({
                 ...due,
                 partition: base + index
               }))
               : []
           )).flat()
-        readAsOf = due.length < dueCount ? -1 : catalogEnd // other nodes may learn of it later
+        readAsOf = due.length < wanted.length ? -1 : catalogEnd // other nodes may learn of it later
         return { type: 'erasures', stream: stream.id, erasures, due }
       } catch {
         return undefined // the rest of the page names the missing right, or the nodes that don't answer

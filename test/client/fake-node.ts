@@ -834,13 +834,15 @@ export class FakeConnector implements NodeConnector {
 
   async listErasures (
     peer: PeerAddresses,
-    { after = 0 }: ListErasuresRequest,
+    { after = 0, due }: ListErasuresRequest,
     signal: AbortSignal
   ): Promise<Erasure[]> {
     await this.#reach(peer, signal)
-    return this.cluster.erasures.filter(({ height, nodes }) =>
-      height > after && (nodes == null || nodes.includes(peer.peerId))
-    )
+    const known = this.cluster.erasures.filter(({ nodes }) => nodes == null || nodes.includes(peer.peerId))
+
+    return due == null
+      ? known.filter(({ height }) => height > after)
+      : known.filter(erasure => (erasure.due ?? -1) >= due.since).slice(due.skip)
   }
 
   /** Reports that each stream has the copies that it should have. */

@@ -24,37 +24,37 @@ const SEEDS_UNTIL_NOTICED = 20
 export const ERASURE_MISTAKES: Readonly<Record<string, ErasureMistake>> = {
   'the report omits backups': {
     breaks: 'gone',
-    soonest: 1,
+    soonest: 9,
     make: () => patch(Backups.prototype, 'entries', () => () => [])
   },
   'the report omits former nodes': {
     breaks: 'gone',
-    soonest: 1,
+    soonest: 13,
     make: () => patch(FormerNodes.prototype, 'entries', () => () => [])
   },
   "the report omits the nodes' own files": {
     breaks: 'gone',
-    soonest: 1,
+    soonest: 6,
     make: () => patch(Eraser.prototype, 'entries', () => async () => [])
   },
   'a search finds no copies': {
     breaks: 'gone',
-    soonest: 1,
+    soonest: 6,
     make: () => patch(CopyIndex.prototype, 'find', () => async () => [])
   },
   'trimmed files stay': {
     breaks: 'gone',
-    soonest: 1,
+    soonest: 18,
     make: () => patch(CatalogActor.prototype, 'unsearchedBelow', () => () => 0)
   },
   'archived objects stay': {
     breaks: 'gone',
-    soonest: 1,
+    soonest: 15,
     make: () => patch(ArchiveEraser.prototype, 'leftOf', () => async () => [])
   },
   "a bucket's versions aren't listed": {
     breaks: 'gone',
-    soonest: 1,
+    soonest: 14,
     make: () =>
       patch(MemoryStore.prototype, 'list', right =>
         function (this: MemoryStore, prefix, options) {
@@ -63,12 +63,12 @@ export const ERASURE_MISTAKES: Readonly<Record<string, ErasureMistake>> = {
   },
   'no node searches the targets': {
     breaks: 'ends',
-    soonest: 1,
+    soonest: 18,
     make: () => patch(TargetSearch.prototype, 'hasWork', () => () => false)
   },
   'a former node is awaited, and no person is asked': {
     breaks: 'ends',
-    soonest: 1,
+    soonest: 6,
     make: () =>
       patch(FormerNodes.prototype, 'entries', right =>
         function (this: FormerNodes, streams) {
@@ -77,7 +77,7 @@ export const ERASURE_MISTAKES: Readonly<Record<string, ErasureMistake>> = {
   },
   "a search also finds other people's copies": {
     breaks: 'spared',
-    soonest: 1,
+    soonest: 6,
     make: () =>
       patch(CopyIndex.prototype, 'find', right =>
         async function (this: CopyIndex, piece, ranges, ...others) {

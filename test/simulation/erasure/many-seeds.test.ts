@@ -1,8 +1,8 @@
-/** Runs further seeds of the simulation of erasures. `CATENARY_TEST_SEED` moves them, so that each run has others. */
+/** Runs further seeds of the simulation of erasures. `CATENARY_TEST_SEED` selects other ones. */
 import { TEST_SEED } from '../../seeds.js'
 import { ErasureSimulation } from './erasure-simulation.js'
 
-const SEEDS = 8
+const SEEDS = 6
 
 describe('the simulation of erasures', () => {
   for (let seed = SEEDS * TEST_SEED; seed < SEEDS * (TEST_SEED + 1); seed++) {

@@ -150,6 +150,7 @@ async function recover (model: Model, { cluster, operator, folder }: Site): Prom
   await model.stream.remove({ graceMs: 0 })
   await eventually('it is purged', async () => (await operator.listRemoved()).every(other => other.name !== name))
   await restoreFully(operator, location, [name])
+  await operator.cluster.forgetBackup(location) // Erasures would wait for its next run.
   model.stream = await (await cluster.operator()).openStream(name)
   model.records = kept
   await model.write(2)

@@ -202,7 +202,7 @@ describe('the report of an erasure', function () {
     expect(leftInCluster(await orders.erasures.report()).join()).to.contain("it is removed, and can't be searched")
 
     expect(leftInCluster(await erasedInCluster(orders))).to.deep.equal([
-      'mails: it has results of records that are gone. Find them, and run catenary stream erase mails with the same reference'
+      'mails: it has results of records that are gone. Find them, and run catenary stream erase mails with the same reference (if it has none: erasure-NUMBER)'
     ])
     await mails.eraseKey('ada', NOW)
     await orders.erasures.gone()
@@ -350,7 +350,7 @@ describe('the report of an erasure', function () {
     await backup(client, folder)
     expect((await linesOf()).slice(2)).to.deep.equal([
       " waiting the backup B: older runs have records that the search couldn't see. They expire, or a lower --keep deletes them",
-      ' your action invoices: it has results of records that are gone. Find them, and run catenary stream erase invoices with the same reference'
+      ' your action invoices: it has results of records that are gone. Find them, and run catenary stream erase invoices with the same reference (if it has none: erasure-NUMBER)'
     ])
     await backup(client, folder, { keep: 1 })
     expect((await catenary('stream erasures orders --wait')).code).to.equal(1)
@@ -360,6 +360,20 @@ describe('the report of an erasure', function () {
     await backup(client, folder)
     await orders.erasures.gone()
     expect([cluster.filesWith(SECRET), await filesWith(folder, SECRET)]).to.deep.equal([[], []])
+  })
+
+  it("isn't settled by an erasure about another person if neither has a reference", async () => {
+    const invoices = await create('invoices')
+    await copy(orders, invoices)
+    await trimAll(orders)
+    const [{ height } = { height: 0 }] = await orders.eraseKey('ada', { delayMs: 0 })
+    await invoices.eraseKey('bob', { delayMs: 0 })
+    await erasedInCluster(invoices)
+    expect(leftInCluster(await erasedInCluster(orders)).join()).to.contain('catenary stream erase invoices')
+
+    await invoices.eraseKey('ada', { delayMs: 0, reference: `erasure-${height}` })
+    await orders.erasures.gone()
+    expect(cluster.filesWith(SECRET)).to.deep.equal([])
   })
 
   it("deletes a target's trimmed files, and lists copies that aren't erasable as kept", async () => {

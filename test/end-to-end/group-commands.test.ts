@@ -288,7 +288,9 @@ describe('the commands of groups and pipelines', () => {
     expect((await catenary(['stream', 'erasures', 'people/1'])).stdout).to.match(/canceled +1 /)
 
     await catenary([...asked, '--now', '--reference', 'TICKET-9'])
-    expect(await catenary(['stream', 'erasures', 'people', '--reference', 'TICKET-9', '--wait'])).to.include({ code: 0 })
+    expect(await catenary(['stream', 'erasures', 'people', '--reference', 'TICKET-9', '--wait'])).to.include({
+      code: 0
+    })
     const left = await Promise.all(
       ['people/0', 'people/1', 'copies'].map(async name => (await catenary(['read', name, '--format', '%k %v'])).stdout)
     )

@@ -1,5 +1,6 @@
 /** Uses features that leave something on disk, once each, for the frozen files of a release. */
 import { connect } from 'node:net'
+import { erasedInCluster } from '../cluster/erasure-reports.js'
 import { eventually } from '../cluster/eventually.js'
 import { basic, HttpClient, succeeded } from '../features/http-api/http-client.js'
 import { createAcls, PASSWORD, quotaChange, throwIfFailed } from '../features/kafka/acl-client.js'
@@ -82,7 +83,7 @@ export const FEATURES: Readonly<Record<string, (operator: Operator) => Promise<u
   async 'an erasure by header' ({ client }) {
     const events = await client.openStream('events')
     await events.eraseWhere({ headers: { customer: 'c1' } }, { asEvents: true, delayMs: 0 })
-    await events.erasures.gone()
+    await erasedInCluster(events)
   },
 
   async 'a media type, and writers over HTTP' ({ client, http }) {

@@ -7,6 +7,7 @@ import { isPending } from '../../cluster/state/erasures.js'
 import { members } from '../../cluster/state/members.js'
 import { recoveries } from '../../cluster/state/recoveries.js'
 import { NOTHING_SEARCHED } from '../../protocols/admin/nothing-searched.js'
+import { referenceOf } from './merged-requests.js'
 import type { DataPlace, PlaceEntry } from '../../actors/maintenance/data-place.js'
 import type { StreamHeads } from '../../actors/sealed/stream-heads.js'
 import type { Height, StreamId } from '../../chain/index.js'
@@ -15,7 +16,8 @@ import type { CatalogActor } from '../../cluster/catalog.js'
 import type { Copier } from '../../cluster/state/copiers.js'
 import type { CoveredRequest, MergedRequests } from './merged-requests.js'
 
-const ERASE_COMMAND = `catenary stream erase ${THE_STREAM} with the same reference`
+const SAME_REFERENCE = 'with the same reference (if it has none: erasure-NUMBER)'
+const ERASE_COMMAND = `catenary stream erase ${THE_STREAM} ${SAME_REFERENCE}`
 const ERASE_THERE = `Find them, and run ${ERASE_COMMAND}`
 
 export interface CatalogPlacesOptions {
@@ -38,7 +40,7 @@ export class Requests implements DataPlace {
   entries ([root, ...targets]: readonly StreamId[]): PlaceEntry[] {
     return [
       ...this.#pending(root!),
-      ...this.#toRepeat(root!, 'Repeat the erasure'),
+      ...this.#toRepeat(root!, `Repeat the erasure ${SAME_REFERENCE}`),
       ...targets.flatMap(target => this.#toRepeat(target, ERASE_THERE))
     ]
   }
@@ -62,7 +64,7 @@ export class Requests implements DataPlace {
     const recent = this.#options.catalog.erasuresOf(stream)
       .filter(({ canceled, searchedFrom }) => canceled == null && searchedFrom != null)
     // A later search with the same reference replaces an earlier one.
-    const newest = new Map([...this.#merged.doubtfulSearches(stream), ...recent].map(one => [one.reference, one]))
+    const newest = new Map([...this.#merged.doubtfulSearches(stream), ...recent].map(one => [referenceOf(one), one]))
 
     return [...newest.values()].flatMap(search => this.#unsearched(search, remedy))
   }

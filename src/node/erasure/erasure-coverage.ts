@@ -6,7 +6,7 @@ import { groupBy } from '../../base/group-by.js'
 import { isPending } from '../../cluster/state/erasures.js'
 import { stepsSince } from '../../cluster/state/steps.js'
 import { isMerged } from '../../protocols/admin/merged-erasure.js'
-import { answers } from './merged-requests.js'
+import { answers, referenceOf } from './merged-requests.js'
 import type { PlaceEntry } from '../../actors/maintenance/data-place.js'
 import type { Height, StreamId } from '../../chain/index.js'
 import type { CatalogActor } from '../../cluster/catalog.js'
@@ -100,10 +100,8 @@ export class ErasureCoverage {
     const unsettled: CoveredRequest[] = []
     const pending: CoveredEntry[] = []
     for (const original of originals) {
-      const isAnswer = (request: Erasure): boolean => answers(request, original)
-      const alike = byReference.map(ofPartition => ofPartition.get(original.reference) ?? [])
-      // Without a reference, the requests after the first answer are probably about other people.
-      const requests = alike.flatMap(all => original.reference === '' ? all.find(isAnswer) ?? [] : all.filter(isAnswer))
+      const alike = byReference.flatMap(ofPartition => ofPartition.get(referenceOf(original)) ?? [])
+      const requests = alike.filter(request => answers(request, original))
       if (requests.length === 0) {
         unsettled.push(original)
       }

@@ -19,11 +19,17 @@ interface Recalled {
   readonly requests: readonly CoveredRequest[]
 }
 
+/**
+ * Returns the reference under which a person repeats or answers a request. Requests without a reference must not share
+ * one, because an erasure would then settle the lines about another person.
+ */
+export function referenceOf ({ height, reference }: CoveredRequest): string {
+  return reference === '' ? `erasure-${height}` : reference
+}
+
 /** Returns true if a request in a stream with copies is what the report of `original` has asked a person for. */
 export function answers (request: CoveredRequest, original: CoveredRequest): boolean {
-  // Without a reference, only a later request can be meant as an answer.
-  return request.reference === original.reference &&
-    (original.reference === '' ? request.height > original.height : request.height !== original.height)
+  return request.reference === referenceOf(original) && request.height !== original.height
 }
 
 export class MergedRequests {
@@ -45,7 +51,7 @@ export class MergedRequests {
           newest.set(request.reference, request)
         }
       }
-      return this.#read(stream).filter(original => !answers(newest.get(original.reference) ?? original, original))
+      return this.#read(stream).filter(original => !answers(newest.get(referenceOf(original)) ?? original, original))
     })
   }
 
@@ -63,7 +69,7 @@ export class MergedRequests {
 
     return this.#recall(stream, `${this.#countOf(stream)} ${recoveredAt}`, () => {
       const searches = this.#read(stream).filter(({ searchedFrom }) => searchedFrom != null)
-      return [...new Map(searches.map(search => [search.reference, search])).values()]
+      return [...new Map(searches.map(search => [referenceOf(search), search])).values()]
         .filter(({ height, searchedFrom: from }) => from === NOTHING_SEARCHED || (from !== 0 && height < recoveredAt))
     })
   }

@@ -44,6 +44,7 @@ import {
   unpack,
   USER
 } from '../../test/releases/release.js'
+import { withAlias } from '../../test/cluster/memory-directory.js'
 import { scriptArguments } from '../script-arguments.js'
 import type { Client } from '../../src/api/index.js'
 import type { Contents } from '../../test/releases/contents.js'
@@ -118,7 +119,7 @@ async function createFiles (home: string): Promise<ReadonlyMap<string, Model>> {
       keyFile,
       once: true
     })
-    await backup(operator, join(home, 'backup'))
+    await withAlias(join(home, 'backup'), async location => await backup(operator, location))
 
     await Promise.all(cluster.file.nodes.map(async (_, index) => await cluster.stopNode(index)))
     await cp(cluster.dir, join(home, 'cluster'), { recursive: true })

@@ -1,5 +1,5 @@
 /** Lets backups, restores and offline readers find a store in memory under a path, so that they can be replayed. */
-import { resolve } from 'node:path'
+import { basename, resolve } from 'node:path'
 import { DirectoryStore } from '../../src/features/archive/store/directory-store.js'
 import type { ObjectStore } from '../../src/features/archive/store/object-store.js'
 
@@ -25,5 +25,16 @@ export function mountStore (path: string, store: ObjectStore): () => void {
 
   return () => {
     mounted.delete(resolve(path))
+  }
+}
+
+/** Gives `work` another location for a directory, so that a catalog that records a backup names no temporary path. */
+export async function withAlias<T> (path: string, work: (location: string) => Promise<T>): Promise<T> {
+  const location = `/backups/${basename(path)}`
+  const unmount = mountStore(location, new DirectoryStore(path))
+  try {
+    return await work(location)
+  } finally {
+    unmount()
   }
 }

@@ -8,6 +8,7 @@ import { dataFiles } from './data-files.js'
 import { eventually } from './eventually.js'
 import { onlyGiven } from '../../src/base/undefined-options.js'
 import { erasedInCluster } from './erasure-reports.js'
+import { withAlias } from './memory-directory.js'
 import type { Client, Stream, StreamSettings } from '../../src/api/surface.js'
 import type { LocalCluster } from './local-cluster.js'
 
@@ -143,14 +144,15 @@ async function archive (model: Model, { cluster, operator }: Site): Promise<void
 /** Loses the stream, and brings it back from a backup that lacks its last records. */
 async function recover (model: Model, { cluster, operator, folder }: Site): Promise<void> {
   const { name } = model.stream
-  const location = join(folder, name)
-  await backup(operator, location)
   const kept = [...model.records]
-  await model.write(1)
-  await model.stream.remove({ graceMs: 0 })
-  await eventually('it is purged', async () => (await operator.listRemoved()).every(other => other.name !== name))
-  await restoreFully(operator, location, [name])
-  await operator.cluster.forgetBackup(location) // Erasures would wait for its next run.
+  await withAlias(join(folder, name), async location => {
+    await backup(operator, location)
+    await model.write(1)
+    await model.stream.remove({ graceMs: 0 })
+    await eventually('it is purged', async () => (await operator.listRemoved()).every(other => other.name !== name))
+    await restoreFully(operator, location, [name])
+    await operator.cluster.forgetBackup(location) // Erasures would wait for its next run.
+  })
   model.stream = await (await cluster.operator()).openStream(name)
   model.records = kept
   await model.write(2)

@@ -21,8 +21,8 @@ const blocksAt = (index: number): string => `catalog/blocks/${index}`
  * that grows with its size, within these limits.
  */
 const WRITES = { min: 64, max: 1024, snapshotBytesForEach: 4096 }
-/** It is also written once the blocks have more bytes than the last one, and at least this many. */
-const BYTES_MIN = 256 * 1024
+/** Large blocks, such as erasures, take long to apply. So one is also written after a share of its size in blocks. */
+const BYTES = { min: 256 * 1024, shareOfSnapshot: 1 / 8 }
 
 /** A data block of the catalog. */
 export interface FollowedBlock {
@@ -126,7 +126,8 @@ export class CatalogStore {
   /** Saves blocks. They are durable when it resolves: only then may the node act on them. @throws {StorageError} */
   async keep (blocks: readonly FollowedBlock[]): Promise<void> {
     const writesMax = Math.min(WRITES.max, Math.max(WRITES.min, this.#snapshotBytes / WRITES.snapshotBytesForEach))
-    if (this.#writes >= writesMax || this.#bytes > Math.max(BYTES_MIN, this.#snapshotBytes)) {
+    const bytesMax = Math.max(BYTES.min, this.#snapshotBytes * BYTES.shareOfSnapshot)
+    if (this.#writes >= writesMax || this.#bytes > bytesMax) {
       const snapshot = encodeState(this.state)
       // The blocks before the snapshot are no longer replayed, so their erased heights have to be on the disk first.
       await this.#erasedHeights.save()

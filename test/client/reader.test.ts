@@ -380,7 +380,7 @@ describe('reading a stream', () => {
     cluster.erasures = [{ ...erasure, ranges: [{ from: 4, to: 5 }] }]
     const list = connector.listErasures.bind(connector)
     connector.listErasures = async (peer, request, signal) =>
-      request.heights == null ? await list(peer, request, signal) : []
+      request.fresh === true ? await list(peer, request, signal) : []
 
     expect(await read('start')).to.have.length(29)
   })

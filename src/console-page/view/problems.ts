@@ -30,6 +30,7 @@ const OLDEST_MS_MAX = 15 * 60_000
 const SYNC_SECONDS_MAX = 0.5
 const LIMIT_SHARE_MAX = 0.8
 const ERASURE_SECONDS_MAX = 3_600
+const UNFINISHED_ERASURE_SECONDS_MAX = 21 * 24 * 3600
 const COMPACTION_SECONDS_MAX = 3_600
 const DECIDED_SECONDS_MAX = 60
 const ISSUER_SECONDS_MAX = 600
@@ -72,6 +73,15 @@ export function problemsIn (
         command: unusuallyErased.length === 0 ? undefined : `catenary stream erasures ${unusuallyErased[0]}`,
         link: hashOf({ page: 'events' }),
         runbook: 'CatenaryErasureUnusual'
+      }]
+      : [],
+    ...nodes.some(({ health }) => (health?.unfinishedErasureSeconds ?? 0) > UNFINISHED_ERASURE_SECONDS_MAX)
+      ? [{
+        isSevere: false,
+        title: "An erasure isn't done after 21 days.",
+        text: "It waits for a backup, a stream with copies or a person. Its stream's page has the report.",
+        command: undefined,
+        runbook: 'CatenaryErasureUnfinished'
       }]
       : [],
     ...nodes.some(({ health }) => (health?.catalogShare ?? 0) > CATALOG_SHARE_HIGH)

@@ -25,6 +25,8 @@ export interface Health {
   readonly missingSegments: number
   readonly lastCopies: number
   readonly erasureSeconds: number
+  /** time since the request of the oldest erasure that waits for a backup, a stream with copies or a person */
+  readonly unfinishedErasureSeconds: number
   /** for how long committed transactions have been waiting for their streams */
   readonly decidedSeconds: number
   /** how long the oldest segment has waited for the archive */
@@ -101,6 +103,7 @@ export function healthOf ({ values, everyMs }: Series): Health {
     missingSegments: last('missing_segments'),
     lastCopies: last('last_copies'),
     erasureSeconds: last('erasures_oldest_seconds'),
+    unfinishedErasureSeconds: last('erasures_unfinished_seconds'),
     decidedSeconds: last('transaction_decided_seconds'),
     archiveSeconds: last('archive_oldest_waiting_seconds'),
     damagedObjects: last('archive_damaged_segments'),

@@ -53,7 +53,10 @@ describe('a backup of a cluster in trouble', () => {
     await orders.append('kept')
     const rollBack = await snapshot()
     await orders.append('lost')
-    await backup(await cluster.operator(), folder)
+    const silent = await cluster.operator()
+    // The catalog would lose the run's announcement too, and the next run would name that loss first.
+    silent.cluster.reportBackup = async () => {}
+    await backup(silent, folder)
     await rollBack()
 
     const client = await cluster.operator()

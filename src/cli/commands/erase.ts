@@ -1,7 +1,7 @@
 /** The command that destroys the data of single blocks. */
 import { readFile } from 'node:fs/promises'
 import { resolve } from 'node:path'
-import { NotAllowedError } from '../../base/errors.js'
+import { CatenaryError, NotAllowedError } from '../../base/errors.js'
 import { fromText, idToHash, ownNameOf } from '../../chain/index.js'
 import { DELAY_MS } from '../../client/admin/erasures.js'
 import {
@@ -164,10 +164,32 @@ async function eraseBlocks (
   if (key != null && plan.tombstone) {
     await writeTombstones(found, key, options, output)
   }
+
+  return await requestInEach(found, options, output)
+}
+
+/** @throws {Error} if only some partitions have accepted their requests, which are printed first */
+async function requestInEach (
+  found: readonly FoundBlocks[],
+  options: EraseOptions,
+  output: Output
+): Promise<NamedErasure[]> {
   const requested: NamedErasure[] = []
+  const refused: string[] = []
   for (const one of found) {
     const name = ownNameOf(one.partition.settings)
-    requested.push(...(await requestAll(one, options)).map(erasure => ({ ...erasure, name })))
+    try {
+      requested.push(...(await requestAll(one, options)).map(erasure => ({ ...erasure, name })))
+    } catch (err) {
+      if (requested.length === 0 || !(err instanceof CatenaryError)) {
+        throw err
+      }
+      refused.push(`${name} can't be erased: ${err.message}`)
+    }
+  }
+  if (refused.length > 0) {
+    await output.summary({ erasures: requested }, requested.map(nextStepOf))
+    throw new Error(`the erasure is incomplete. ${refused.join('. ')}`)
   }
 
   return requested

@@ -12,14 +12,16 @@ const ID = `b${'a'.repeat(52)}`
 /** what is put in for an expression or a placeholder, by its text */
 const SAMPLES: ReadonlyArray<readonly [RegExp, string]> = [
   [/token/i, `${ID}.${ID}`],
-  [/height|from|count|erasure$|^run$/i, '1'],
+  [/^(segment|seal)$/, ID],
+  [/height|from|count|erasure$|\brun$/i, '1'],
   [/peer|user|^id$/i, '12D3KooWDpJ7As7BWAwRMfu1VU2WCqNjvq387JEYKDBj4kx6nXTN'],
   [/right/i, 'read'],
-  [/^flag$/, '--key-index'],
+  [/^flag$|^flags\.join/, '--key-index'],
+  [/^format$/, '--binary'],
   [/./, 'orders']
 ]
-/** A command begins with a word, and ends with its sentence or clause. */
-const COMMAND = /(?<![\w/.-])catenary (?=[a-z])((?:[^.,;:)`\n]|[.,:](?=\S))+)/g
+/** A command begins with a word, and ends with its sentence or clause, or at a pipe. */
+const COMMAND = /(?<![\w/.-])catenary (?=[a-z])((?:[^.,;:)|`\n]|[.,:](?=\S))+)/g
 /** marks the text that was put in */
 const VALUE = '\0'
 

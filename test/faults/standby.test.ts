@@ -177,7 +177,7 @@ describe('a standby', () => {
       expect((await verifyBackup(BACKUP)).errors).to.deep.equal([])
       expect(partsOf(orders)).to.have.length(2).and.include(large)
       expect(await runNumbers()).to.deep.equal([1, 63, 64])
-      expect((await catalog.tail()).end).to.equal(end + 2)
+      expect((await catalog.tail()).end, 'the announcement, and two reports').to.equal(end + 3)
     })
 
     it('copies lost files again for a full run, keeps only full runs, and drops what none of them has', async () => {

@@ -120,14 +120,16 @@ export function commandsFor (program: KnownCommand, words: readonly string[]): s
 }
 
 /** Options that one might expect, by their commands, each with the reason why the command doesn't need it. */
-const NEEDLESS_OPTIONS: Readonly<Record<string, string>> = {
-  'catenary stream erase --derived': 'the nodes always erase the results of pipelines and the dead letters too',
-  'catenary stream erase --backup': 'each backup erases the data in its next run, and the erasure waits for that'
+const NEEDLESS_OPTIONS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
+  'catenary stream erase': {
+    '--derived': 'the nodes always erase the results of pipelines and the dead letters too',
+    '--backup': 'each backup erases the data in its next run, and the erasure waits for that'
+  }
 }
 
 /** Returns why a command doesn't need an unknown option; undefined if there is nothing to say. */
 export function whyNeedless (path: string, flag: string): string | undefined {
-  return NEEDLESS_OPTIONS[`${path} ${flag}`]
+  return NEEDLESS_OPTIONS[path]?.[flag]
 }
 
 /** Returns what to use instead of an unknown option, such as `--offset`; undefined if the command has no equivalent. */

@@ -184,7 +184,7 @@ export class GenerationReader {
 
   #broken (height: Height): BrokenChainError {
     return new BrokenChainError(
-      `the companion of stream ${this.#context.stream} lacks the generation that the stream names. If it was recovered, copy the stream from a backup with catenary read --archive`,
+      `the companion of stream ${this.#context.stream} lacks the generation that the stream names. If it was recovered, copy the stream from a backup with catenary read STREAM --archive BACKUP`,
       height
     )
   }

@@ -94,7 +94,7 @@ export async function restore (
   const cluster = await clusterWithRights(client, ['operate'], 'restore a backup to', signal)
   if (cluster !== folder.cluster) {
     throw new InvalidArgumentError(
-      `The backup is of cluster ${folder.cluster}, and this is ${cluster}. To continue that cluster, create its nodes with: catenary cluster init DIRECTORY --restore ${directory}. To copy its records to this one, use catenary read --archive`
+      `The backup is of cluster ${folder.cluster}, and this is ${cluster}. To continue that cluster, create its nodes with: catenary cluster init DIRECTORY --restore ${directory}. To copy its records to this one, use catenary read STREAM --archive ${directory}`
     )
   }
   const state = await currentCatalog(client, cluster, signal)

@@ -196,7 +196,9 @@ describe('a cluster that was destroyed', () => {
 
   it('lets its writer, group and pipeline continue where the backup has them', async () => {
     expect(await shop(['order 3', 'order 4'], 2, 1)).to.deep.equal(['order 4'])
-    expect(await valuesOf(await operator.openStream('invoices'))).to.deep.equal([...OLD, 'order 4'])
+    const invoices = await operator.openStream('invoices')
+    await eventually('the pending erasure has its copy erased', async () => (await valuesOf(invoices))[1] !== 'order 2')
+    expect(await valuesOf(invoices)).to.deep.equal(['order 1', 'order 3', 'order 4'])
   })
 
   it('lets its Kafka producer continue, and its Kafka consumer with the same password and offsets', async () => {

@@ -11,8 +11,7 @@ import sys
 from base64 import b64decode
 from datetime import datetime, timedelta, timezone
 
-from verify import PARTITION_OF, InvalidProof, _Chain, _check, _check_majority, _has_majority, _has_signed, _id
-from verify import _Message, _sha, _signatures
+from verify import InvalidProof, _Chain, _check, _check_stream, _has_majority, _has_signed, _id, _Message, _sha
 
 EPOCH = datetime(1970, 1, 1, tzinfo=timezone.utc)
 LATEST_SECOND = 253402300799
@@ -43,14 +42,7 @@ def _statements(fields, expected, recoveries):
     """Returns the statements about one partition, once the stream's id vouches for their signers."""
     _check(fields["genesis"], "its stream is removed, so nothing ties the signers to the stream's id")
     chain = _Chain(fields, recoveries)
-    if chain.stream != expected:
-        _check(chain.genesis.one(PARTITION_OF) == expected and "link" in fields, "it is of another stream")
-        whole, signatures = _Chain(fields["link"], recoveries), _signatures(fields["link"])
-        _check(whole.stream == expected, "its link is of another stream")
-        if signatures:
-            _check_majority(whole.last, signatures, b"catenary/partition/1" + chain.stream)
-        else:
-            _check(_has_majority(whole.last, chain.signers), "the stream's shards haven't confirmed the partition")
+    _check_stream(chain, fields, expected, recoveries)
     _check("earlierErasures" not in fields, "it is one of an archive's files, and doesn't list the earlier erasures")
     digest = bytes(32)
     for each in fields["erasures"]:

@@ -22,7 +22,7 @@ export interface PlaceEntry extends Pick<StatedPlace, 'kind' | 'state'> {
   /** the stream that has the data @default `stream` */
   readonly about?: StreamId
   /**
-   * What was destroyed, or what is left, and who has to do what. It must not name a stream, because the reader may not
+   * What was destroyed, or what is left, and the action it needs. It must not name a stream, because the reader may not
    * be allowed to know of it. `THE_STREAM` stands for the name of `about`.
    */
   readonly detail: string

@@ -17,8 +17,9 @@ export type RetainedFiles = ReadonlyMap<StreamId, readonly ListedObject[]>
  * @param only - the stream whose files are meant @default all streams
  */
 export async function removeRetained (store: ObjectStore, only?: StreamId): Promise<RetainedFiles> {
+  const prefix = only == null ? 'streams/' : streamPrefix(only)
   const listed: ListedObject[] = []
-  for await (const file of store.list(only == null ? 'streams/' : streamPrefix(only), { versions: true })) {
+  for await (const file of store.list(prefix, { versions: true })) {
     listed.push(file)
   }
   const versions = deletedVersions(listed).sort((a, b) => a.modifiedMs - b.modifiedMs)

@@ -472,7 +472,8 @@ export class ArchivedStream {
         }
       }
     }
-    for await (const whole of this.#batches(hasSurvivors ? this.#kept.height : start, end, signal, 0)) {
+    const firstHeight = hasSurvivors ? this.#kept.height : start
+    for await (const whole of this.#batches(firstHeight, end, signal, 0)) {
       const batch = whole.first(left)
       const refused = await this.#firstRefused(erasedIn(batch))
       yield refused == null ? batch : new VerifiedBatch({ ...batch, to: refused.from })

@@ -22,6 +22,11 @@ export class Turns<K> {
     return this.#last.has(key)
   }
 
+  /** Resolves when the turns that these keys have now have ended. It takes no turn. */
+  async ended (keys: readonly K[]): Promise<void> {
+    await Promise.all(new Set(keys.flatMap(key => this.#last.get(key) ?? [])))
+  }
+
   /**
    * Awaits `prepare` in the key's turn, and then calls `begin`. The next turn doesn't wait for the result of `begin`.
    */

@@ -4,7 +4,7 @@ import type { VotingShard } from '../actors/lifecycle/seal-voter.js'
 import type { RetentionBoundary } from '../actors/maintenance/trimmer.js'
 import type { ChangeKind, Height, StreamId } from '../chain/index.js'
 import type { SettingsChange } from '../protocols/admin/service.js'
-import type { AppendRequest } from '../protocols/append/service.js'
+import type { AppendRequest, HeldIds } from '../protocols/append/service.js'
 
 /** What an admin asks a stream's master to do. With `isDryRun`, the change is only checked. */
 export type StreamChange =
@@ -22,8 +22,8 @@ export type IdsRequest = Omit<AppendRequest, 'frame' | 'follows'>
 export interface IdRules {
   /** Returns true if a frame without ids must be passed to `append` too, because its producer's last frame waits. */
   holdsBack(request: AppendRequest): boolean
-  /** Returns the index of a record whose id belongs to a record with other data; undefined if there is none. */
-  findConflict(owner: SegmentOwner, request: IdsRequest, records: readonly Uint8Array[]): Promise<number | undefined>
+  /** Looks for a conflict among the ids of some records, and holds them. The caller must end the hold. */
+  hold(owner: SegmentOwner, request: IdsRequest, records: readonly Uint8Array[]): Promise<HeldIds>
   /** Calls `write` unless an id is in use. @throws {RepeatedIdsError} */
   append(owner: SegmentOwner, request: AppendRequest, write: WriteFrame): Promise<ShardAppendResult>
 }

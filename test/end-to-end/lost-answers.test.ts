@@ -84,6 +84,39 @@ describe('a write whose answer is lost', () => {
       })
     }
   }
+
+  it('is sent again alone if a neighbor in its frame lacks a permission', async () => {
+    const own = await operator.createStream('shared', { keyIndex: true })
+    await operator.access.grant({ subject: client.peerId, rights: ['append'], streams: own.name })
+    await cluster.sleep(1_000)
+    const granted = await client.openStream(own.name)
+    await granted.append(recordOf('opens the session'))
+
+    for (const id of ['first', 'second']) {
+      const failure = await withoutAnswer(async () => {
+        const plain = granted.append(recordOf(id), { id })
+        const refused = failureOf(granted.append(recordOf('conditional'), { ifAbsent: true }))
+        await plain
+        throw await refused
+      }, async () => {})
+      expect(failure).to.be.instanceOf(NotAllowedError)
+    }
+    expect((await own.poll({ fresh: true })).map(block => block.key()))
+      .to.deep.equal(['opens the session', 'first', 'second'])
+  })
+
+  it('has an unknown outcome if its condition was met, and the permission to read is revoked since', async () => {
+    const { own, granted } = await create({ bytesPerSecond: 1_000_000 })
+    await granted.append(recordOf('small'))
+    const failure = await withoutAnswer(
+      async () => await granted.append(recordOf('conditional'), { ifAbsent: true }),
+      async () => await operator.access.revoke({ subject: client.peerId, rights: ['read'], streams: own.name })
+    )
+
+    expect(failure).to.be.instanceOf(DeadlineError)
+    expect(failure.cause).to.be.instanceOf(NotAllowedError)
+    expect((await own.poll({ fresh: true })).map(block => block.key())).to.deep.equal(['small', 'conditional'])
+  })
 })
 
 function recordOf (key: string): { readonly key: string, readonly value: string } {

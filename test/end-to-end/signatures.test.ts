@@ -8,7 +8,9 @@ import {
   signRecord,
   stampRecord
 } from '../../src/chain/index.js'
-import { PROBE_SEQUENCE, SequenceWriter } from '../../src/client/write/sequence-writer.js'
+import { PROBE_SEQUENCE } from '../../src/chain/producer.js'
+import { probeFrame } from '../../src/client/write/probe-frame.js'
+import { appendFrame, SequenceWriter } from '../../src/client/write/sequence-writer.js'
 import { KAFKA } from '../../src/features/kafka/wire/errors.js'
 import { collect } from '../client/support.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
@@ -348,8 +350,11 @@ describe('signed records', () => {
       const producer = { producerName: 'high', producer: producerIdOf(client.peerId, 'high'), sign: true }
       const writer = await SequenceWriter.open(stream.parts.first, producer)
       writer.write(encodeRecord({ headers: [] }), PROBE_SEQUENCE - 1)
+      await writer.drained()
+      const { frame, follows } = probeFrame(producer.producer, cluster.time.clock)
 
-      expect(await failureOf(writer.drained())).to.include({ name: 'InvalidArgumentError' })
+      expect(await failureOf(appendFrame(stream.parts.first, producer, frame, follows)))
+        .to.include({ name: 'SequenceGapError' })
     })
 
     it('take each dead letter once, signed by a member, although that member has died before its report', async () => {

@@ -50,6 +50,7 @@ import { ResponseTimeout } from '../routing/response-timeout.js'
 import { SlowTransfers, TransferAwareClock } from '../../base/slow-transfers.js'
 import { formatCount } from '../../base/format-count.js'
 import { checkAckedTime } from '../authors/signing.js'
+import { probeFrame } from './probe-frame.js'
 import { ProducerHistory } from './producer-history.js'
 import type { BackoffOptions } from '../../base/backoff.js'
 import type { Clock } from '../../base/clock.js'
@@ -613,8 +614,9 @@ export class AppendQueue {
     this.#context.sessions.heard(link.session, this.#options.clock.nowMs())
     this.#armWatch(link)
 
-    const isContentRefused = entry.isWhole === true && entry.mayBeFrom == null &&
-      OF_CONTENT.some(refusal => err instanceof refusal) && !isRetryableForKnownStream(err)
+    const isContentRefused = entry.isWhole === true && OF_CONTENT.some(refusal => err instanceof refusal) &&
+      !isRetryableForKnownStream(err)
+    const isFirstAttempt = entry.mayBeFrom == null
     entry.mayBeWritten ||= err instanceof MasterReplacedError || !REFUSALS.some(refusal => err instanceof refusal)
     if (entry.mayBeWritten && !(err instanceof BusyError)) {
       entry.mayBeFrom ??= link.master.baseHeight
@@ -626,7 +628,9 @@ export class AppendQueue {
       !entry.settled && link.trouble == null &&
       !(link.isResending && OUT_OF_ORDER.some(refusal => err instanceof refusal))
     ) {
-      if (
+      if (isContentRefused && !isFirstAttempt) {
+        void this.#onRefusedRepeat(link, entry, err as Error)
+      } else if (
         err instanceof AckTimeoutError || (err instanceof TailMismatchError && entry.expectTail != null) ||
         (err instanceof FailedConditionsError && (entry.expectKey ?? entry.ifNone) != null) || isContentRefused ||
         (err instanceof RepeatedIdsError && entry.hasIds === true)
@@ -646,6 +650,43 @@ export class AppendQueue {
       } else {
         this.#giveUp(err as Error)
       }
+    }
+    this.#afterAnswer(link)
+  }
+
+  /**
+   * Handles the refusal of a frame's content after an attempt that may have written the frame. A master checks the
+   * content before it looks for a repeat, so the queue asks for the producer's last sequence. If the frame wasn't
+   * written, only that frame fails, as it does at a first attempt.
+   */
+  async #onRefusedRepeat (link: Link, entry: Entry, refusal: Error): Promise<void> {
+    const { stream, sessions } = this.#context
+    const { clock } = this.#options
+    link.inFlight++
+    this.#armWatch(link)
+    const answer: unknown = await link.session.append({
+      ...probeFrame(entry.frame.producer, clock),
+      stream,
+      producerName: this.#producerName,
+      mayBeFrom: entry.mayBeFrom,
+      ack: 'quorum',
+      ackTimeoutMs: entry.ackTimeoutMs
+    }).catch((err: unknown) => err)
+    if (link.isAbandoned || entry.settled) {
+      return
+    }
+    link.inFlight--
+    sessions.heard(link.session, clock.nowMs())
+    this.#armWatch(link)
+
+    if (answer instanceof SequenceGapError && answer.expected <= entry.follows + 1 && entry.parts.length === 0) {
+      this.#settle(entry, () => {
+        entry.reject(refusal)
+      })
+    } else if (answer instanceof Error && isRetryableForKnownStream(answer)) {
+      link.trouble ??= answer
+    } else {
+      this.#giveUp(refusal)
     }
     this.#afterAnswer(link)
   }

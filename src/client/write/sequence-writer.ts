@@ -5,19 +5,18 @@
 import { unlessAborted } from '../../base/abort.js'
 import { ProducerForgottenError, SequenceGapError, TooLargeError } from '../../base/errors.js'
 import {
-  encodeRecord,
   FrameBuilder,
-  fromText,
   LARGE_BLOCK_BYTES_MAX,
   LARGE_FRAME_BYTES_MAX,
+  PROBE_SEQUENCE,
   signRecord
 } from '../../chain/index.js'
-import { partitionOfKey } from '../../chain/records/partitioner.js'
 import { AppendQueue } from './append-queue.js'
 import { blockBytesMax } from './frame-size.js'
+import { probeFrame } from './probe-frame.js'
 import { ANSWER_TIMEOUT_MS } from './write-options.js'
 import { stamped } from '../authors/signing.js'
-import type { Codec, Frame, Height, Sequence, Settings } from '../../chain/index.js'
+import type { Codec, Frame, Height, Sequence } from '../../chain/index.js'
 import type { ResolvedClientOptions } from '../options.js'
 import type { AckedFrame } from './acked-frame.js'
 import type { AppendContext, QueuedAppend } from './append-queue.js'
@@ -25,17 +24,11 @@ import type { AppendContext, QueuedAppend } from './append-queue.js'
 const DEADLINE_MS = 60_000
 const ACK_TIMEOUT_MS = 10_000
 const FRAME_BYTES = 256 * 1024
-/**
- * a sequence so high that no producer reaches it. The master rejects a frame with this sequence, and its error tells
- * the producer's last sequence
- */
-export const PROBE_SEQUENCE = Number.MAX_SAFE_INTEGER - 1
 
 /** The parts of a `Partition` that a `SequenceWriter` needs. */
 export interface WrittenPartition {
   readonly context: AppendContext & { readonly options: Pick<ResolvedClientOptions, 'clock' | 'backoff'> }
   readonly frameBytesMax: number
-  readonly settings?: Pick<Settings, 'partition' | 'partitions'>
 }
 
 type NumberedFrame = Pick<QueuedAppend, 'frame' | 'follows' | 'fence' | 'sign'>
@@ -223,14 +216,8 @@ export async function lastSequenceOf (
   producer: Producer,
   signal?: AbortSignal
 ): Promise<Sequence> {
-  const builder = new FrameBuilder({
-    producer: producer.producer,
-    sequences: true,
-    clock: target.context.options.clock
-  })
-  builder.add(acceptedRecord(target), PROBE_SEQUENCE)
   try {
-    await appendFrame(target, producer, builder.finish(), PROBE_SEQUENCE - 1, signal)
+    await sendFrame(target, producer, probeFrame(producer.producer, target.context.options.clock), signal)
     return PROBE_SEQUENCE
   } catch (err) {
     if (err instanceof SequenceGapError) {
@@ -241,19 +228,6 @@ export async function lastSequenceOf (
     }
     throw err
   }
-}
-
-/**
- * Returns a record that the partition accepts whatever its settings are. Its key has to belong to this partition,
- * because a table refuses keys that belong to other partitions.
- */
-function acceptedRecord ({ settings: { partition = 0, partitions = 1 } = {} }: WrittenPartition): Uint8Array {
-  let number = 0
-  while (partitionOfKey(fromText(`${number}`), Math.max(partitions, partition + 1)) !== partition) {
-    number++
-  }
-
-  return encodeRecord({ key: fromText(`${number}`), headers: [] })
 }
 
 /** Appends a single frame, and returns its first height. */

@@ -3,15 +3,13 @@ import { idLogName, partitionCountOf } from '../../chain/index.js'
 import { served } from '../../node/served.js'
 import { masteredOwner } from '../../node/services/mastered-owner.js'
 import { IdAppends } from './node/id-appends.js'
-import { IdIndexes, orBusy } from './node/id-indexes.js'
+import { IdIndexes } from './node/id-indexes.js'
 import { RestoredIds } from './node/restored-ids.js'
 import { IDS } from './protocol/calls.js'
-import { DIGEST_BYTES } from './rules/id-entries.js'
 import type { SegmentOwner } from '../../actors/shard/segment-owner.js'
 import type { Height, StreamId } from '../../chain/index.js'
 import type { Core, Feature } from '../../node/feature.js'
 import type { IdIndex } from './node/id-index.js'
-import type { FindIdsRequest, FoundId } from './protocol/ids.pb.js'
 
 const CONFIRM_TIMEOUT_MS = 5_000
 
@@ -19,6 +17,7 @@ export const ids: Feature = {
   name: 'ids',
   create (core) {
     const indexes = new IdIndexes(core)
+    const appends = new IdAppends({ ...core, indexes })
     const restored = new RestoredIds(core, indexes)
     const mayHaveIds = (stream: StreamId): boolean => hasIdLog(core, stream) || restored.mayHaveIds(stream)
     const saveAnyIds = async (owner: SegmentOwner, before?: Height): Promise<void> => {
@@ -41,12 +40,16 @@ export const ids: Feature = {
           },
           findIds: async (request, caller) => {
             const owner = await masteredOwner(core, request.stream, caller, 'asked for ids')
-            return { found: await findIds(indexes, owner, request) }
+            const { settings } = owner.descriptor
+            if (partitionCountOf(settings) < request.partitions) {
+              throw new BusyError(`${settings.name} is not sealed with its new number of partitions yet`)
+            }
+            return await appends.findForOther(await loadedIndex(indexes, owner), request)
           }
         })
       ],
       rules: {
-        ids: new IdAppends({ ...core, indexes }),
+        ids: appends,
         mayExpire: (owner, before) =>
           hasIdLog(core, owner.stream)
             ? indexes.mayExpire(owner, before)
@@ -100,22 +103,6 @@ async function saveIds (indexes: IdIndexes, owner: SegmentOwner, before = Infini
   }
   // If another node is master by now, it may have further records, or may have read the id log before this save.
   await index.master().confirm(CONFIRM_TIMEOUT_MS)
-}
-
-async function findIds (indexes: IdIndexes, owner: SegmentOwner, request: FindIdsRequest): Promise<FoundId[]> {
-  const { settings } = owner.descriptor
-  const { digests, partitions } = request
-  if (partitionCountOf(settings) < partitions) {
-    throw new BusyError(`${settings.name} is not sealed with its new number of partitions yet`)
-  }
-  const index = await loadedIndex(indexes, owner)
-  const wanted = Array.from({ length: Math.floor(digests.length / DIGEST_BYTES) }, (_, at) => ({
-    index: at,
-    digest: digests.subarray(at * DIGEST_BYTES, (at + 1) * DIGEST_BYTES)
-  }))
-  index.addPlaced()
-
-  return await orBusy(index, index.find(wanted, request.indexedHeaders))
 }
 
 async function askToSave ({ client }: Core, stream: StreamId, signal: AbortSignal): Promise<void> {

@@ -24,7 +24,7 @@ import type { CopyCensus } from '../../cluster/census/copy-census.js'
 import type { IdsRequest } from '../../node/stream-rules.js'
 import type { Assignments } from '../../node/services/stream-creator.js'
 import type { AddPartitionsRequest, CreateStreamRequest, StreamCreated } from '../../protocols/admin/service.js'
-import type { AppendRequest, StoredFrame } from '../../protocols/append/service.js'
+import type { AppendRequest, HeldIds, StoredFrame } from '../../protocols/append/service.js'
 import type { PeerAddresses } from '../../protocols/directory/service.js'
 import type { Admission } from '../../protocols/wire/admission.js'
 import type { NodeReadService } from '../../node/services/read-service.js'
@@ -116,8 +116,8 @@ export interface GatewayRuntime {
        * order.
        */
       place(request: AppendRequest, peer: string): Promise<StoredFrame>,
-      /** Returns the index of a record whose id belongs to a record with other data; undefined if there is none. */
-      findIdConflict(request: IdsRequest, records: readonly Uint8Array[]): Promise<number | undefined>
+      /** Looks for a conflict among the ids of some records, and holds them. The caller must end the hold. */
+      holdIds(request: IdsRequest, records: readonly Uint8Array[]): Promise<HeldIds | undefined>
     },
     readonly read: Pick<NodeReadService, 'read' | 'readTail' | 'countSent'>
   }

@@ -5,7 +5,7 @@ import type { NodeAppendService } from './append-service.js'
 export function tracedAppends (
   tracer: Tracer | undefined,
   service: NodeAppendService
-): Pick<NodeAppendService, 'checkHead' | 'findIdConflict' | 'append' | 'place'> {
+): Pick<NodeAppendService, 'checkHead' | 'holdIds' | 'append' | 'place'> {
   return tracer == null ? service : {
     checkHead (request, peer) {
       // A pack that is refused here never reaches `append`, so it gets its span here.
@@ -21,7 +21,7 @@ export function tracedAppends (
         return refuse(err)
       }
     },
-    findIdConflict: async (request, records) => await service.findIdConflict(request, records),
+    holdIds: async (request, records) => await service.holdIds(request, records),
     place: async (request, peer) => await service.place(request, peer),
     async append (request, peer) {
       const { traceparent, stream } = request

@@ -60,6 +60,8 @@ export interface AppendRequest {
   readonly fence?: ProducerFence | undefined
   /** the writer relies on the check of ids, and sends all repeats of a record to the same partition */
   readonly hasIds?: boolean | undefined
+  /** the hold on the frame's ids, if the frame is a part of a larger batch; only in this process */
+  readonly heldIds?: HeldIds | undefined
   /** the caller has just checked the records by the stream's rules, and found no id; only in this process */
   readonly isChecked?: boolean
   /** set by the node for signed records, which the master refuses if readers would reject their time */
@@ -77,6 +79,13 @@ export interface AppendRequest {
   readonly partitions?: number
   /** the trace span that the append belongs to, in W3C Trace Context format */
   readonly traceparent?: string
+}
+
+/** The ids of a batch that needs several frames. Until the hold ends, only the batch's own frames can use them. */
+export interface HeldIds {
+  /** the index of a record whose id belongs to a record with other data; undefined if there is none */
+  readonly conflict: number | undefined
+  end(): void
 }
 
 /** A frame in a stream: the given one, or the earlier one that has its first sequence. */

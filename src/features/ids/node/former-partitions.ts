@@ -9,7 +9,7 @@ import { IDS } from '../protocol/calls.js'
 import type { Settings } from '../../../chain/index.js'
 import type { Core } from '../../../node/feature.js'
 import type { IdsRequest } from '../../../node/stream-rules.js'
-import type { FoundId } from '../protocol/ids.pb.js'
+import type { FindIdsResponse } from '../protocol/ids.pb.js'
 import type { FrameId } from './id-index.js'
 
 /** how long after the creation of new partitions records may still be routed by the former number, in ms */
@@ -17,6 +17,7 @@ const GROWTH_MS_MAX = 3_600_000
 const ASK_TIMEOUT_MS = 4_000
 /** how many partitions are asked concurrently */
 const ASKED_MAX = 16
+const NOTHING_FOUND: FindIdsResponse = { found: [], isContended: false }
 
 export type FormerPartitionsOptions = Pick<Core, 'catalog' | 'client' | 'clock'>
 
@@ -33,11 +34,11 @@ export async function findInFormerPartitions (
   request: IdsRequest,
   settings: Settings,
   ids: readonly NewId[]
-): Promise<FoundId[]> {
+): Promise<FindIdsResponse> {
   const partitions = Math.max(partitionCountOf(settings), request.partitions ?? 0)
   const whole = catalog.byStream(catalog.byStream(request.stream)?.genesis.partitionOf ?? request.stream)
   if (whole == null || partitions <= intendedCount(whole)) {
-    return []
+    return NOTHING_FOUND
   }
   const all = catalog.partitionsOf(whole.stream).slice(0, partitions)
   if (all.length < partitions) {
@@ -49,14 +50,15 @@ export async function findInFormerPartitions (
     (all[count]?.genesis.createdAt ?? -Infinity) >= since
   )
   if (counts.length === 0) {
-    return []
+    return NOTHING_FOUND
   }
 
   // Kafka's clients have several ways to choose a partition, so their records may have gone to any.
   const asked: Map<number, readonly NewId[]> = request.client == null
     ? byFormerPartition(ids, counts)
     : new Map(all.map((_, partition) => [partition, ids]))
-  asked.delete(settings.partition ?? 0)
+  const { partition: askedBy = 0, indexedHeaders = [] } = settings
+  asked.delete(askedBy)
   const calls = client.context.connector.dialer(IDS)
   const answers = await withTimeout(
     clock,
@@ -66,16 +68,17 @@ export async function findInFormerPartitions (
       await inParallel([...asked], ASKED_MAX, async ([number, some]) => {
         const partition = await client.openPartition(all[number]!.stream, { signal })
         const digests = concat(some.map(({ digest }) => digest))
-        const query = { stream: partition.id, partitions, digests, indexedHeaders: settings.indexedHeaders ?? [] }
-        const { found } = await partition.callMaster(
+        const query = { stream: partition.id, partitions, digests, indexedHeaders, askedBy }
+        const { found, isContended } = await partition.callMaster(
           signal,
           async (master, signal) => await calls.findIds(master, query, signal)
         )
-        return found.filter(({ index }) => index < some.length).map(one => ({ ...one, index: some[one.index]!.index }))
+        const valid = found.filter(({ index }) => index < some.length)
+        return { found: valid.map(one => ({ ...one, index: some[one.index]!.index })), isContended }
       })
   )
 
-  return answers.flat()
+  return { found: answers.flatMap(({ found }) => found), isContended: answers.some(({ isContended }) => isContended) }
 }
 
 /** Groups records by the partitions to which the native client has routed them among these numbers of partitions. */

@@ -4,6 +4,9 @@
  * The search for an id may have to wait for a disk or another node. Two rules keep its result true until the frame has
  * its position. Frames that share an id take turns, from the search until the append is answered. And the segment's
  * owner checks, in the step in which it places the frame, that no other node has been master meanwhile.
+ *
+ * After partitions were added, two masters may get one id at the same moment. Each takes the id's turn before it asks
+ * the other, so at least one of them sees the other's turn. The partition with the lower number then gives way.
  */
 import { AckTimeoutError, BusyError, MalformedRecordError, NotMasterError } from '../../../base/errors.js'
 import { throwFirstFailure } from '../../../base/in-parallel.js'
@@ -22,24 +25,25 @@ import {
 import { REPEATED_IDS_MAX } from '../../../chain/pb/options.pb.js'
 import { repeatedIdsError } from '../../../protocols/append/repeated-ids.js'
 import { contentsDiffer, idContentOf, listLengthOf } from '../rules/id-content.js'
-import { wordOf } from '../rules/id-entries.js'
+import { DIGEST_BYTES, wordOf } from '../rules/id-entries.js'
 import { findInFormerPartitions } from './former-partitions.js'
 import { orBusy } from './id-indexes.js'
 import type { SegmentOwner, ShardAppendResult } from '../../../actors/shard/segment-owner.js'
 import type { Settings } from '../../../chain/index.js'
 import type { IdRules, IdsRequest, WriteFrame } from '../../../node/stream-rules.js'
 import type { RepeatedId } from '../../../protocols/append/repeated-ids.js'
-import type { AppendRequest } from '../../../protocols/append/service.js'
+import type { AppendRequest, HeldIds } from '../../../protocols/append/service.js'
+import type { FindIdsRequest, FindIdsResponse, FoundId } from '../protocol/ids.pb.js'
 import type { IdContent, ListItem } from '../rules/id-content.js'
 import type { FormerPartitionsOptions, NewId } from './former-partitions.js'
-import type { IdIndex } from './id-index.js'
+import type { FrameId, IdIndex } from './id-index.js'
 import type { IdIndexes } from './id-indexes.js'
 import type { Counter, Meter } from '../../../base/meter.js'
 
 /** how long a Kafka batch with `acks=0` waits for the ids to be loaded, in ms: its client won't send it again */
 const UNACKNOWLEDGED_WAIT_MS = 60_000
 
-/** the most ids in one search of `findConflict`. Each further search for them finds the same candidates again */
+/** the most ids in one search of `hold`. Each further search for them finds the same candidates again */
 const SEARCHED_IDS_MAX = 8 * REPEATED_IDS_MAX
 
 export type IdAppendsOptions = FormerPartitionsOptions & { readonly indexes: IdIndexes, readonly meter: Meter }
@@ -50,6 +54,8 @@ export class IdAppends implements IdRules {
   readonly #producers = new Turns<string>()
   /** for each partition, the turns of its ids, by 32 bits of their digests */
   readonly #ids = new WeakMap<IdIndex, Turns<number>>()
+  /** the index in which each hold has its turn. After an election, the partition has another index */
+  readonly #holds = new WeakMap<HeldIds, IdIndex>()
   readonly #repeated: Counter
 
   constructor (options: IdAppendsOptions) {
@@ -71,11 +77,9 @@ export class IdAppends implements IdRules {
     // A pipeline must copy every record, so its ids are only noted.
     const isCopy = pipelineOfProducer(request.producerName) != null
     const ids = idsIn([...frame.data()], request, index, isCopy)
-    const turns = this.#ids.get(index) ?? new Turns<number>()
-    this.#ids.set(index, turns)
 
     const ofProducer = this.#producers.take(frame.sequence === 0 ? [] : [producerKeyOf(request)])
-    const ofIds = turns.take(ids.map(({ digest }) => wordOf(digest, 0)))
+    const ofIds = this.#turnsOf(index).take(this.#isHeld(index, request) ? [] : wordsOf(ids))
     try {
       const loaded = indexes.loaded(index, loadWaitMsOf(request))
       throwFirstFailure(await Promise.allSettled([ofProducer.ready, ofIds.ready, loaded]))
@@ -99,15 +103,55 @@ export class IdAppends implements IdRules {
     }
   }
 
-  async findConflict (
-    owner: SegmentOwner,
-    request: IdsRequest,
-    records: readonly Uint8Array[]
-  ): Promise<number | undefined> {
+  async hold (owner: SegmentOwner, request: IdsRequest, records: readonly Uint8Array[]): Promise<HeldIds> {
     const { indexes } = this.#options
     const index = indexes.of(owner)
     const ids = idsIn(records, request, index, false)
-    await indexes.loaded(index, loadWaitMsOf(request))
+    const { ready, end } = this.#turnsOf(index).take(wordsOf(ids))
+    try {
+      throwFirstFailure(await Promise.allSettled([ready, indexes.loaded(index, loadWaitMsOf(request))]))
+      const held = { conflict: await this.#findConflict(index, request, ids), end }
+      this.#holds.set(held, index)
+      return held
+    } catch (err) {
+      end()
+      throw err
+    }
+  }
+
+  /** Returns which of some ids a loaded index has, for the master of another partition. */
+  async findForOther (index: IdIndex, request: FindIdsRequest): Promise<FindIdsResponse> {
+    const { digests, indexedHeaders, askedBy } = request
+    const wanted = Array.from({ length: Math.floor(digests.length / DIGEST_BYTES) }, (_, at) => ({
+      index: at,
+      digest: digests.subarray(at * DIGEST_BYTES, (at + 1) * DIGEST_BYTES)
+    }))
+    const turns = this.#turnsOf(index)
+    const words = wordsOf(wanted)
+    // Only the higher partition waits, so two masters never wait for each other.
+    const waits = askedBy > (index.settings.partition ?? 0)
+    if (waits) {
+      await turns.ended(words)
+    }
+    const isContended = !waits && words.some(word => turns.has(word))
+    index.addPlaced()
+
+    return { found: await orBusy(index, index.find(wanted, indexedHeaders)), isContended }
+  }
+
+  #turnsOf (index: IdIndex): Turns<number> {
+    const turns = this.#ids.get(index) ?? new Turns<number>()
+    this.#ids.set(index, turns)
+
+    return turns
+  }
+
+  #isHeld (index: IdIndex, { heldIds }: IdsRequest): boolean {
+    return heldIds != null && this.#holds.get(heldIds) === index
+  }
+
+  /** Returns the index of a record whose id belongs to a record with other data; undefined if there is none. */
+  async #findConflict (index: IdIndex, request: IdsRequest, ids: readonly NewId[]): Promise<number | undefined> {
     let conflict = repeatsAmong(ids, contentsFor(request, index.settings), Infinity).find(({ differs }) => differs)
     // A search returns a limited number of repeats, so each part is searched until it has no more.
     for (let from = 0; from < ids.length && conflict == null; from += SEARCHED_IDS_MAX) {
@@ -138,9 +182,14 @@ export class IdAppends implements IdRules {
   async #storedRepeats (index: IdIndex, request: IdsRequest, ids: readonly NewId[]): Promise<RepeatedId[]> {
     const { settings } = index
     const contentOf = contentsFor(request, settings)
-    let found = await orBusy(index, index.find(ids, settings.indexedHeaders ?? []))
+    let found: readonly FoundId[] = await orBusy(index, index.find(ids, settings.indexedHeaders ?? []))
     if (found.length === 0) {
-      found = await orBusy(index, findInFormerPartitions(this.#options, request, settings, ids))
+      const others = await orBusy(index, findInFormerPartitions(this.#options, request, settings, ids))
+      found = others.found
+      // A hold has asked before, so a master that has begun since then sees the hold, and waits for it.
+      if (found.length === 0 && others.isContended && !this.#isHeld(index, request)) {
+        throw new BusyError(`Another partition is writing one of the ids of this append to ${settings.name}`)
+      }
     }
     const byIndex = new Map(found.map(one => [one.index, one]))
     const repeats: RepeatedId[] = []
@@ -204,6 +253,10 @@ async function writeUnlessReplaced (
   }
 }
 
+function wordsOf (ids: readonly FrameId[]): number[] {
+  return ids.map(({ digest }) => wordOf(digest, 0))
+}
+
 function producerKeyOf ({ stream, frame }: AppendRequest): string {
   return `${stream} ${toHex(frame.producer)}`
 }
@@ -246,7 +299,7 @@ function idsIn (
 /** Returns the first records whose ids an earlier record of the same frame has. */
 function repeatsAmong (ids: readonly NewId[], contentOf: ContentOf, countMax: number): RepeatedId[] {
   const repeats: RepeatedId[] = []
-  if (new Set(ids.map(({ digest }) => wordOf(digest, 0))).size === ids.length) {
+  if (new Set(wordsOf(ids)).size === ids.length) {
     return repeats
   }
   const firsts = new Map<string, { readonly id: NewId, content?: IdContent }>()

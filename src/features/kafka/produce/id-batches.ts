@@ -17,7 +17,7 @@ import { KAFKA } from '../wire/errors.js'
 import { PRODUCERS_NOTED_MAX, RESUMED } from './producers.js'
 import type { SegmentOwner } from '../../../actors/shard/segment-owner.js'
 import type { Frame, Height, Sequence, StreamId } from '../../../chain/index.js'
-import type { AppendRequest } from '../../../protocols/append/service.js'
+import type { AppendRequest, HeldIds } from '../../../protocols/append/service.js'
 import type { Lane } from '../../../protocols/wire/admission.js'
 import type { GatewayRuntime } from '../runtime.js'
 import type { Session } from '../session.js'
@@ -153,46 +153,52 @@ export class IdBatches {
     let left = records
     let follows = written ?? 0
     let countMax = Infinity
-    let isChecked = !batch.hasIds
-    while (left.length > 0) {
-      const frame = this.#frameOf(batch, left.slice(0, countMax), written != null)
-      if (frame.count < left.length && !isChecked) {
-        await this.#refuseConflicts(batch, left)
-        isChecked = true
+    let held: HeldIds | undefined
+    try {
+      while (left.length > 0) {
+        const frame = this.#frameOf(batch, left.slice(0, countMax), written != null)
+        if (frame.count < left.length && batch.hasIds) {
+          held ??= await this.#holdIds(batch, left)
+        }
+        try {
+          const height = await this.#place(batch, frame, follows, held)
+          for (const [index, record] of left.slice(0, frame.count).entries()) {
+            record.height = height == null ? undefined : height + index
+          }
+          follows = Math.max(follows, frame.lastSequence)
+          left = left.slice(frame.count)
+        } catch (err) {
+          if (!(err instanceof RepeatedIdsError)) {
+            throw err
+          }
+          const others = withoutRepeats(left, err, this.#ownerOf(batch).descriptor.settings.partition ?? 0)
+          if (left.length - others.length === REPEATED_IDS_MAX) {
+            countMax = REPEATED_IDS_MAX // Otherwise the whole rest would be searched again for each further refusal.
+          }
+          left = others
+        }
       }
-      try {
-        const height = await this.#place(batch, frame, follows)
-        for (const [index, record] of left.slice(0, frame.count).entries()) {
-          record.height = height == null ? undefined : height + index
-        }
-        follows = Math.max(follows, frame.lastSequence)
-        left = left.slice(frame.count)
-      } catch (err) {
-        if (!(err instanceof RepeatedIdsError)) {
-          throw err
-        }
-        const others = withoutRepeats(left, err, this.#ownerOf(batch).descriptor.settings.partition ?? 0)
-        if (left.length - others.length === REPEATED_IDS_MAX) {
-          countMax = REPEATED_IDS_MAX // Otherwise the whole rest would be searched again for each further refusal.
-        }
-        left = others
-      }
+    } finally {
+      held?.end()
     }
   }
 
-  /** Checks all records that need several frames, so that none is written if a later one fails the batch. */
-  async #refuseConflicts ({ request }: IdBatch, records: readonly BatchRecord[]): Promise<void> {
-    const index = await this.#options.services.append.findIdConflict(request, records.map(({ data }) => data))
-    if (index != null) {
-      throw conflictOf(records[index]!)
+  /** Checks and holds the ids of records that need several frames, so that no later frame can fail the batch. */
+  async #holdIds ({ request }: IdBatch, records: readonly BatchRecord[]): Promise<HeldIds | undefined> {
+    const held = await this.#options.services.append.holdIds(request, records.map(({ data }) => data))
+    if (held?.conflict != null) {
+      held.end()
+      throw conflictOf(records[held.conflict]!)
     }
+
+    return held
   }
 
   /** Appends a frame, and returns its height; undefined if its sequences were already written. */
-  async #place (batch: IdBatch, frame: Frame, follows: Sequence): Promise<Height | undefined> {
+  async #place (batch: IdBatch, frame: Frame, follows: Sequence, heldIds?: HeldIds): Promise<Height | undefined> {
     const used = this.#counted.has(batch) ? { bytes: 0, blocks: 0 } : batch.request.used
     this.#counted.add(batch)
-    const request = { ...batch.request, frame, follows, used }
+    const request = { ...batch.request, frame, follows, used, heldIds }
     const stored = await this.#options.services.append.place(request, batch.session.peer)
     if (frame.sequence !== 0 && frame.lastSequence <= follows) {
       return undefined

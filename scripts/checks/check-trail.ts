@@ -17,6 +17,7 @@ import { headerTerm } from '../../src/chain/records/selector.js'
 import { numberOption } from '../../src/cli/syntax/arguments.js'
 import { freePorts } from '../../src/node/start/free-ports.js'
 import { indexHashOf, pairOf } from '../../src/storage/segments/key-pairs.js'
+import { HASH_BYTES } from '../../src/storage/segments/packed-pairs.js'
 import { collect } from '../../test/client/support.js'
 import { erasedInCluster, leftInCluster } from '../../test/cluster/erasure-reports.js'
 import { eventually } from '../../test/cluster/eventually.js'
@@ -108,7 +109,7 @@ async function replaceNode (region: Region, client: Client, data: string): Promi
 /** Returns how many indexes and summaries have the hash of the erased customer. */
 async function indexesWithErased (nodes: readonly string[], stream: Stream): Promise<number> {
   const hash = indexHashOf(headerTerm('customer', fromText(ERASED)).digest)
-  const bytes = Buffer.from(Uint32Array.from(pairOf(hash, 0).slice(0, 2)).buffer)
+  const bytes = Buffer.from(Uint32Array.from(pairOf(hash, 0)).buffer, 0, HASH_BYTES)
   let found = 0
   for (const path of await pathsOn(nodes, stream, /\.(?:keys|summary)/)) {
     found += Number((await readFile(path).catch(() => Buffer.alloc(0))).includes(bytes))

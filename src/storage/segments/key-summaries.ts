@@ -12,8 +12,8 @@ import type { HashRange, KeyFilesOptions } from './key-files.js'
 
 /** the number of segments that a summary covers. The number of the first one is a multiple of it */
 export const SUMMARY_SEGMENTS = 64
-/** A pass reads about this many bytes of the indexes, and takes at most twice as much memory. */
-const PASS_BYTES = 16 * 1024 * 1024
+/** A pass reads about this many bytes of the indexes, and takes at most five times as much memory. */
+const PASS_BYTES = 8 * 1024 * 1024
 
 interface SummarizedIndexes {
   /** the tag of the indexes */

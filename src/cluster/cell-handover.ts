@@ -32,6 +32,9 @@ export async function hasHandedOver (cell: string, options: HandoverOptions, sig
       signal,
       async limit => await peers.askHeld(cell, asked, limit)
     )
+    if (page.some(({ handover }) => handover != null)) {
+      return false
+    }
     const kept = page.filter(({ lacks, copies }) => !lacks && copies > 0)
     const due = kept.map(({ segment, dueHolders = [] }) => ({ segment, holders: dueHolders }))
     if (kept.some(({ isOpen }) => isOpen) || due.some(({ holders }) => holders.includes(cell))) {

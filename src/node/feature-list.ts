@@ -2,6 +2,7 @@ import { InvalidArgumentError } from '../base/errors.js'
 import { checkAllowed } from '../chain/admin-changes.js'
 import { adminChangesOf } from '../protocols/admin/settings-change.js'
 import type { ColdStorage } from '../actors/sealed/cold-storage.js'
+import type { ListedSegment } from '../actors/sealed/segment-list.js'
 import type { SegmentOwner, ShardAppendResult } from '../actors/shard/segment-owner.js'
 import type { Allowance } from '../actors/lifecycle/change-rules.js'
 import type { DataPlace } from '../actors/maintenance/data-place.js'
@@ -14,6 +15,13 @@ import type { Losses, LossKinds } from './losses.js'
 import type { Served } from './served.js'
 import type { Service } from './service-list.js'
 import type { IdRules, StreamChange, StreamRules } from './stream-rules.js'
+
+/** An archived segment for which a stream still needs this node, although no node has to store it. */
+export interface UnfinishedHandover {
+  readonly listed: ListedSegment
+  /** a clause about the stream, for operators */
+  readonly reason: string
+}
 
 /** What a feature adds to one node. */
 export interface NodeFeature {
@@ -37,6 +45,8 @@ export interface NodeFeature {
    * describes the condition and its remedy
    */
   readonly caveats?: () => Promise<readonly string[]>
+  /** returns what the node's drain has to wait for, besides the copies of its segments */
+  readonly handovers?: () => Promise<readonly UnfinishedHandover[]>
   /** provides the sealed segments of which this node has no file */
   readonly coldStorage?: ColdStorage | undefined
   /** returns a user's password in the form in which the catalog stores it */
@@ -56,6 +66,10 @@ export class FeatureList {
 
   async caveats (): Promise<string[]> {
     return (await Promise.all(this.#features.map(async feature => await feature.caveats?.() ?? []))).flat()
+  }
+
+  async handovers (): Promise<UnfinishedHandover[]> {
+    return (await Promise.all(this.#features.map(async feature => await feature.handovers?.() ?? []))).flat()
   }
 
   get services (): Service[] {

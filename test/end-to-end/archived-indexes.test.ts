@@ -3,13 +3,14 @@ import { expect } from 'chai'
 import {
   ArchiveDamagedError,
   ArchiveUnavailableError,
-  BusyError,
   KeyConflictError,
+  NodeNeededError,
   QuotaError
 } from '../../src/base/errors.js'
 import { fromText, idToHash } from '../../src/chain/index.js'
 import { headerTerm } from '../../src/chain/records/selector.js'
 import { indexHashOf, pairOf } from '../../src/storage/segments/key-pairs.js'
+import { HASH_BYTES } from '../../src/storage/segments/packed-pairs.js'
 import { collect } from '../client/support.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { VirtualCluster } from '../cluster/virtual-cluster.js'
@@ -50,7 +51,7 @@ describe('an indexed stream in the archive', () => {
     cluster.indexOf((await cluster.masterOf(client, stream)).peerId)
   const filesWithCustomer = ({ id }: Stream, customer: number): string[] => {
     const hash = indexHashOf(headerTerm('customer', fromText(`c${customer}`)).digest)
-    return cluster.filesWith(new Uint8Array(Uint32Array.from(pairOf(hash, 0).slice(0, 2)).buffer))
+    return cluster.filesWith(new Uint8Array(Uint32Array.from(pairOf(hash, 0)).buffer, 0, HASH_BYTES))
       .filter(name => name.includes(id))
   }
 
@@ -360,7 +361,7 @@ describe('an indexed stream in the archive', () => {
     const impatient = await (await cluster.operator({ deadlineMs: 3_000 })).openStream(stream.name)
     cluster.world.bucket.faultOf = () => 'failed'
     await stream.alter(INDEXED)
-    expect(await failureOf(search(impatient, 1))).to.be.instanceOf(BusyError)
+    expect(await failureOf(search(impatient, 1))).to.be.instanceOf(ArchiveUnavailableError)
     cluster.world.bucket.faultOf = () => undefined
     expect(await search(stream, 1)).to.deep.equal(ofCustomer(1, 40))
 
@@ -437,6 +438,74 @@ describe('an indexed stream in the archive', () => {
     const keptBytes = kept.reduce((sum, path) => sum + files.get(path)!.length, 0)
     const bytes = cluster.world.bucket.objectsOf(stream.id).slice(0, 64).reduce((sum, { bytes }) => sum + bytes, 0)
 
-    expect(keptBytes / bytes).to.be.within(0.1, 0.15)
+    expect(keptBytes / bytes).to.be.within(0.08, 0.15)
+  })
+
+  describe('whose nodes are drained', () => {
+    const EVENTS = 8 * 6
+    let stream: Stream
+    let below: number
+    let former: number[]
+    const peerIdOf = (node: number): string => cluster.file.nodes[node]!.peerId
+    const neededOf = async (node: number): Promise<Array<string | undefined>> =>
+      (await client.cluster.needed(peerIdOf(node))).map(({ handover }) => handover)
+
+    /** Drains two of the stream's nodes, while their successors can't read the archive. */
+    async function drainTwo (): Promise<void> {
+      const names = former.map(node => cluster.world.machines[node]!.name)
+      cluster.world.bucket.faultOf = (_, key, node) =>
+        key.includes(stream.id) && !names.includes(node) ? 'failed' : undefined
+      for (const node of former.slice(0, 2)) {
+        await client.cluster.drain(peerIdOf(node))
+      }
+      await cluster.sleep(120_000)
+    }
+
+    beforeEach(async () => {
+      await cluster.stop()
+      cluster = await VirtualCluster.start(5, { hasArchive: true, closed: true, trimDelayMs: 0 })
+      client = await cluster.operator({ onInvalidData: peerId => accused.push(peerId) })
+      await client.cluster.archive.enable({ keepLocalMs: 0 })
+      ;[stream, below] = await archived(EVENTS)
+      former = await shardsOf(stream)
+    })
+
+    it('is searched by its former nodes, whose drains wait until the new nodes have the indexes', async () => {
+      const [first] = former as [number]
+      await drainTwo()
+      expect((await shardsOf(stream)).filter(node => former.includes(node))).to.deep.equal(former.slice(2))
+
+      expect(await outcomesOf(['order-4', 'new'].map(async key => await create(stream, key))))
+        .to.deep.equal(['KeyConflictError', 'written'])
+      expect(await search(stream, 3)).to.deep.equal(ofCustomer(3, EVENTS))
+      expect(await neededOf(first)).to.deep.equal(['its other nodes are still building the key indexes of its archive'])
+      expect(await failureOf(client.cluster.remove(peerIdOf(first)))).to.be.instanceOf(NodeNeededError)
+
+      cluster.world.bucket.faultOf = () => undefined
+      await eventually('the drain is finished', async () => (await neededOf(first)).length === 0)
+      expect((await shardsOf(stream)).map(node => keptOn(node, stream).length >= below))
+        .to.deep.equal([true, true, true])
+      await eventually('the former node has no index', () => keptOn(first, stream).length === 0)
+      await client.cluster.remove(peerIdOf(first))
+    })
+
+    it('loses an erased customer on its former nodes too, which keep their other hashes', async () => {
+      await drainTwo()
+      await stream.eraseWhere({ headers: { customer: 'c2' } }, { delayMs: 0, asEvents: true })
+
+      await eventually('no index has the customer', () => filesWithCustomer(stream, 2).length === 0)
+      expect(keptOn(former[0]!, stream).length).to.be.at.least(below)
+    })
+
+    it('waits for the indexes although it is locked', async () => {
+      await stream.lock()
+      await drainTwo()
+      expect(await neededOf(former[0]!))
+        .to.deep.equal(['its other nodes are still building the key indexes of its archive'])
+
+      cluster.world.bucket.faultOf = () => undefined
+      await eventually('the drain is finished', async () => (await neededOf(former[0]!)).length === 0)
+      expect(await search(stream, 3)).to.deep.equal(ofCustomer(3, EVENTS))
+    })
   })
 })

@@ -208,7 +208,11 @@ async function canStop (client: Client, peerId: string, options: StopOptions, ou
   await output.result({ node: peerId, canStop: true, obstacles }, `${output.named(peerId)} can be stopped now`)
 }
 
-function whyNeeded ({ segment, isOpen, copies, wanted, unanswered = [] }: NeededSegment, output: Output): string {
+function whyNeeded (needed: NeededSegment, output: Output): string {
+  const { segment, isOpen, copies, wanted, unanswered = [], handover } = needed
+  if (handover != null) {
+    return handover
+  }
   if (isOpen) {
     return 'open, with a shard on this node'
   }

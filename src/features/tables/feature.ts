@@ -5,6 +5,7 @@ import { CompactionVoter } from './node/compaction/compaction-voter.js'
 import { Compactor } from './node/compaction/compactor.js'
 import { companionAllowance, passReplicationOn, tendCompanion } from './node/compaction/companion.js'
 import { NodeFindService } from './node/keys/find-service.js'
+import { IndexHandover } from './node/keys/index-handover.js'
 import { KeptIndexes } from './node/keys/kept-indexes.js'
 import { KeyConditions } from './node/keys/key-conditions.js'
 import { KeyIndexer } from './node/keys/key-indexer.js'
@@ -18,7 +19,8 @@ export const tables: Feature = {
   name: 'tables',
   create (core) {
     const keyIndexer = new KeyIndexer(core)
-    const keptIndexes = new KeptIndexes({ ...core, keyIndexer })
+    const handover = new IndexHandover(core)
+    const keptIndexes = new KeptIndexes({ ...core, keyIndexer, handover })
     const keySearch = new KeySearch({ ...core, keyIndexer, keptIndexes })
     const conditions = new KeyConditions({ ...core, keyIndexer, keySearch })
     const voter = new CompactionVoter(core)
@@ -70,6 +72,7 @@ export const tables: Feature = {
       // The core erases survivors, key indexes and their summaries together with their segments. That leaves the
       // indexes of archived segments.
       copies: keptIndexes,
+      handovers: async () => await handover.unfinished(),
       // Key indexes, summaries and survivors have nothing that must outlast their records. The storage removes a
       // summary before any of its segments.
       losses: { records: 'unaffected', durability: 'unaffected', stream: 'unaffected' }

@@ -10,6 +10,7 @@ import type { SealedSegments } from '../../actors/sealed/sealed-segments.js'
 import type { ListedSegment, SegmentList } from '../../actors/sealed/segment-list.js'
 import type { StreamHeads } from '../../actors/sealed/stream-heads.js'
 import type { KnownSegment } from '../../protocols/directory/seal-walk.js'
+import type { FeatureList, UnfinishedHandover } from '../feature-list.js'
 
 export interface HeldOptions {
   readonly shards: Pick<ShardManager, 'owner'>
@@ -19,6 +20,7 @@ export interface HeldOptions {
   readonly members: Members
   readonly catalog: Pick<CatalogActor, 'streams' | 'ownNameOf'>
   readonly storage: Pick<Storage, 'fileBytes' | 'shard'>
+  readonly features: Pick<FeatureList, 'handovers'>
   /** peer id of this node */
   readonly self: string
 }
@@ -30,12 +32,14 @@ export async function heldBy (
   { peer, after = '' }: AskHeld,
   options: HeldOptions
 ): Promise<HeldSegment[]> {
-  const { catalog, storage, self } = options
+  const { catalog, storage, features, self } = options
+  const handovers = peer === self ? await features.handovers() : []
   const listed = listedSegments(peer, after, options)
   const coming = unlistedHeads(options)
     .filter(({ descriptor }) => hasShardOn(descriptor.shards, peer))
     .map(asOpen)
-  const page = firstPageOf([...listed, ...coming].filter(({ segment }) => segment > after))
+  const all = [...listed, ...coming, ...handovers.map(asHandover)]
+  const page = firstPageOf(all.filter(({ segment }) => segment > after))
 
   return await Promise.all(page.map(async held => ({
     ...held,
@@ -127,6 +131,10 @@ function asOpen ({ stream, segment, descriptor: { number, baseHeight, settings, 
     copiesAsOf: baseHeight,
     shards: shards.length
   }
+}
+
+function asHandover ({ listed: { segment, stream, number, shards }, reason }: UnfinishedHandover): Found {
+  return { segment, stream, number, isOpen: false, isHere: false, copies: 0, shards: shards.length, handover: reason }
 }
 
 function hasShardOn (shards: readonly Shard[], peer: string): boolean {

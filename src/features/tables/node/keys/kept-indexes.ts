@@ -1,7 +1,7 @@
 /**
  * Each shard of an indexed stream's newest segment keeps the key indexes of all archived segments, so that a search
  * only needs the archive for the records that it returns. This job compares the kept indexes with that rule. It deletes
- * those that are no longer needed, applies erasures to the others, and builds the missing ones from the archive.
+ * those that no node needs any longer, applies erasures to the others, and builds the missing ones from the archive.
  */
 import { waitingFor } from '../../../../actors/maintenance/data-place.js'
 import { forgetPurged } from '../../../../actors/runtime/forget-purged.js'
@@ -9,6 +9,7 @@ import { KeyedJob } from '../../../../actors/runtime/keyed-job.js'
 import { Backoffs } from '../../../../base/backoff.js'
 import { nextTurn } from '../../../../base/clock.js'
 import { SUMMARY_SEGMENTS } from '../../../../storage/segments/key-summaries.js'
+import { isArchiveFailure } from './archive-loads.js'
 import { indexedNamesOf } from './index-pairs.js'
 import { keepsArchivedIndexes } from './key-indexer.js'
 import type { DataPlace, PlaceEntry } from '../../../../actors/maintenance/data-place.js'
@@ -19,10 +20,12 @@ import type { SealHistory } from '../../../../actors/sealed/seal-history.js'
 import type { SealedSegments } from '../../../../actors/sealed/sealed-segments.js'
 import type { SegmentFilterEvents } from '../../../../actors/sealed/segment-filter.js'
 import type { ListedSegment, SegmentList } from '../../../../actors/sealed/segment-list.js'
+import type { CatenaryError } from '../../../../base/errors.js'
 import type { Events } from '../../../../base/events.js'
 import type { Height, SegmentId, StreamId } from '../../../../chain/index.js'
 import type { KeyBuckets, Storage } from '../../../../storage/segment-store.js'
 import type { HashedSelector } from './candidates.js'
+import type { IndexHandover } from './index-handover.js'
 import type { IndexedNames } from './index-pairs.js'
 import type { KeyIndexer } from './key-indexer.js'
 
@@ -34,6 +37,7 @@ export interface KeptIndexesOptions extends JobOptions {
   /** peer id of this node */
   readonly self: string
   readonly keyIndexer: Pick<KeyIndexer, 'indexArchived' | 'searchSummary' | 'wake'>
+  readonly handover: Pick<IndexHandover, 'isNeeded'>
   readonly storage: Pick<
     Storage,
     | 'streamsWithKeptKeys'
@@ -62,6 +66,10 @@ export class KeptIndexes extends KeyedJob<StreamId> implements DataPlace {
   readonly #comparedBelow = new Map<StreamId, number>()
   /** No index of a stream has the hashes of records that became due below this height in the catalog. */
   readonly #erasedTo = new Map<StreamId, Height>()
+  /** the streams that have moved to other nodes, which don't have all indexes yet */
+  readonly #handingOver = new Set<StreamId>()
+  /** how the archive has failed a stream's latest build */
+  readonly #failures = new Map<StreamId, CatenaryError>()
   readonly #buildPauses: Backoffs<SegmentId>
 
   constructor (options: KeptIndexesOptions) {
@@ -69,7 +77,7 @@ export class KeptIndexes extends KeyedJob<StreamId> implements DataPlace {
     this.#options = options
     this.#buildPauses = new Backoffs(options.clock, BUILD_RETRY)
     const { events } = options
-    forgetPurged(events, this.#missing, this.#comparedBelow, this.#erasedTo)
+    forgetPurged(events, this.#missing, this.#comparedBelow, this.#erasedTo, this.#failures)
     events.on('segment:changed', ({ stream }) => this.#noteChange(stream))
     events.on('stream:purged', stream => this.#noteChange(stream))
     events.on('archive:changed', () => this.#noteArchived())
@@ -100,6 +108,11 @@ export class KeptIndexes extends KeyedJob<StreamId> implements DataPlace {
     }
 
     return buckets
+  }
+
+  /** Returns the error of the archive that keeps this node from building a stream's missing indexes, if any. */
+  failureOf (stream: StreamId): CatenaryError | undefined {
+    return this.#missing.has(stream) ? this.#failures.get(stream) : undefined
   }
 
   /** Returns the streams whose kept indexes may still have hashes of erased records. */
@@ -146,7 +159,7 @@ export class KeptIndexes extends KeyedJob<StreamId> implements DataPlace {
       await this.#erase(stream, signal)
     }
 
-    return await this.#buildNext(stream)
+    return this.#handingOver.has(stream) ? 'unfinished' : await this.#buildNext(stream)
   }
 
   #noteChange (stream: StreamId): void {
@@ -171,7 +184,9 @@ export class KeptIndexes extends KeyedJob<StreamId> implements DataPlace {
 
   /** Returns the number of the first segment whose index this node needs. */
   #firstNeeded (stream: StreamId): number {
-    return this.#keeps(stream) ? this.#options.segments.firstKept(stream)?.number ?? 0 : Infinity
+    const isNeeded = this.#keeps(stream) || this.#handingOver.has(stream)
+
+    return isNeeded ? this.#options.segments.firstKept(stream)?.number ?? 0 : Infinity
   }
 
   #hasUnneeded (stream: StreamId): boolean {
@@ -201,11 +216,12 @@ export class KeptIndexes extends KeyedJob<StreamId> implements DataPlace {
   /** Deletes the indexes that this node no longer needs, and finds the ones that it lacks. */
   async #compare (stream: StreamId, signal: AbortSignal): Promise<void> {
     const { storage, segments, catalog, keyIndexer, clock } = this.#options
+    await this.#checkHandover(stream)
     const first = this.#firstNeeded(stream)
     await storage.removeKeptKeys(stream, first)
     this.#missing.delete(stream)
     const below = catalog.archivedBelow(stream)
-    if (first >= below || this.#awaitsRecovery(stream)) {
+    if (first >= below || !this.#keeps(stream) || this.#awaitsRecovery(stream)) {
       return
     }
     await this.#list(stream, first, below, signal)
@@ -220,6 +236,16 @@ export class KeptIndexes extends KeyedJob<StreamId> implements DataPlace {
       this.#missing.set(stream, new Set(missing.reverse()))
     } else {
       keyIndexer.wake() // It builds the summaries.
+    }
+  }
+
+  async #checkHandover (stream: StreamId): Promise<void> {
+    const { storage, handover } = this.#options
+    const hasLeft = !this.#keeps(stream) && storage.hasKeptKeys(stream, Infinity) && !this.#awaitsRecovery(stream)
+    if (hasLeft && await handover.isNeeded(stream)) {
+      this.#handingOver.add(stream)
+    } else {
+      this.#handingOver.delete(stream)
     }
   }
 
@@ -305,12 +331,16 @@ export class KeptIndexes extends KeyedJob<StreamId> implements DataPlace {
       }
     } catch (err) {
       this.#buildPauses.fail(listed.segment)
+      if (isArchiveFailure(err)) {
+        this.#failures.set(stream, err)
+      }
       // The other segments come first from now on, because this one may have a damaged object.
       missing.delete(listed)
       missing.add(listed)
       throw err
     }
     this.#buildPauses.reset(listed.segment)
+    this.#failures.delete(stream)
     missing.delete(listed)
     if (missing.size === 0) {
       this.#missing.delete(stream)

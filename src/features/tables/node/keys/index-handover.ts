@@ -1,0 +1,107 @@
+/**
+ * A node that takes over an indexed stream has to read its whole archive, which can take hours. Meanwhile, the stream's
+ * former nodes keep their indexes and answer its searches, and their drains wait.
+ */
+import { withTimeout } from '../../../../base/deadline.js'
+import { FIND } from '../../../../protocols/find/calls.js'
+import type { ListedSegment, SegmentList } from '../../../../actors/sealed/segment-list.js'
+import type { StreamHeads } from '../../../../actors/sealed/stream-heads.js'
+import type { Clock } from '../../../../base/clock.js'
+import type { Members } from '../../../../base/members.js'
+import type { StreamId } from '../../../../chain/index.js'
+import type { CoreClient } from '../../../../client/core-client.js'
+import type { UnfinishedHandover } from '../../../../node/feature-list.js'
+import type { Storage } from '../../../../storage/segment-store.js'
+
+const PROBE_TIMEOUT_MS = 3_000
+/** A search for a key that no record has only succeeds with all indexes, and loads nothing from the archive. */
+const UNKNOWN_KEY = { digest: '0'.repeat(64) }
+const REASON = 'its other nodes are still building the key indexes of its archive'
+
+export interface IndexHandoverOptions {
+  /** peer id of this node */
+  readonly self: string
+  readonly storage: Pick<Storage, 'streamsWithKeptKeys'>
+  readonly segments: Pick<SegmentList, 'of' | 'newest' | 'around' | 'firstKept' | 'holdersOf' | 'isArchived'>
+  readonly heads: Pick<StreamHeads, 'confirm' | 'isLocked'>
+  readonly members: Pick<Members, 'cells'>
+  /** the node's own client */
+  readonly client: Pick<CoreClient, 'context'>
+  readonly clock: Clock
+}
+
+export class IndexHandover {
+  readonly #options: IndexHandoverOptions
+
+  constructor (options: IndexHandoverOptions) {
+    this.#options = options
+  }
+
+  /** Returns the streams that still need this node's indexes. */
+  async unfinished (): Promise<UnfinishedHandover[]> {
+    const found = await Promise.all([...this.#options.storage.streamsWithKeptKeys].map(async stream => {
+      const listed = await this.isNeeded(stream) ? this.#lastArchived(stream) : undefined
+      return listed == null ? [] : [{ listed, reason: REASON }]
+    }))
+
+    return found.flat()
+  }
+
+  /** Returns false once only other nodes serve a stream's searches, and each of them has shown that it can. */
+  async isNeeded (stream: StreamId): Promise<boolean> {
+    const { self, heads } = this.#options
+    const isConfirmed = await heads.confirm(stream)
+    const archived = this.#lastArchived(stream)
+    if (archived == null) {
+      return false
+    }
+    const keepers = this.#keepersOf(stream)
+    if (!isConfirmed || keepers.includes(self)) {
+      return true
+    }
+    const answers = await Promise.all(keepers.map(async peer => await this.#hasIndexes(peer, archived)))
+
+    return answers.includes(false)
+  }
+
+  /** Returns undefined unless the stream has a key index, and an archived segment that isn't trimmed. */
+  #lastArchived (stream: StreamId): ListedSegment | undefined {
+    const { segments } = this.#options
+    if (segments.newest(stream)?.settings.keyIndex !== true) {
+      return undefined
+    }
+
+    return segments.around(stream, ({ number }) => segments.isArchived(stream, number))[0]
+  }
+
+  #keepersOf (stream: StreamId): string[] {
+    const { segments, heads, members } = this.#options
+    const last = segments.of(stream).at(-1)!
+    const keepers = heads.isLocked(stream) ? segments.holdersOf(last, members.cells()) : last.shards
+
+    return keepers.map(({ peerId }) => peerId)
+  }
+
+  /** Returns true if a node can search all segments up to this one without asking other nodes. */
+  async #hasIndexes (peer: string, { stream, baseHeight }: ListedSegment): Promise<boolean> {
+    const { segments, client: { context: { connector, metadata } }, clock } = this.#options
+    const request = {
+      stream,
+      selector: [[UNKNOWN_KEY]],
+      from: segments.firstKept(stream)?.height ?? 0,
+      to: baseHeight + 1,
+      limit: 1,
+      newestFirst: false,
+      fresh: false,
+      isForwarded: true
+    }
+    const search = withTimeout(
+      clock,
+      PROBE_TIMEOUT_MS,
+      undefined,
+      async signal => await connector.dialer(FIND).find(metadata.peer(peer), request, signal)
+    )
+
+    return await search.then(() => true, () => false)
+  }
+}

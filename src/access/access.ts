@@ -336,6 +336,18 @@ export class Access {
     return peer !== ANONYMOUS && (isUserId(peer) || this.hasOwnGrant(peer))
   }
 
+  /**
+   * Returns the name under which a client gets its share of a node's time, memory and calls. Anyone can create keys,
+   * and a stream's admin can grant to them, so such keys count together with all others at their address.
+   *
+   * @param address - as `addressGroupOf` returns it
+   */
+  clientOf (peer: string, address: string): string {
+    const countsAlone = isUserId(peer) || this.#options.members.has(peer) || this.#grants.isVouchedFor(peer)
+
+    return countsAlone && peer !== ANONYMOUS ? peer : address
+  }
+
   /** Returns true if an ACL denies a right to a peer or to the issuer of its credential, whatever their grants are. */
   isDenied (caller: Caller | string, right: Right, asked: Asked = {}): boolean {
     const client = this.#connected(caller)

@@ -10,7 +10,7 @@ import { ALL, covers, findGrant, INCLUDED_IN, isOperator, mayDelegate, rulesFor,
 import { isUserId, USERS } from './users.js'
 import type { Credential, StreamId, Timestamp } from '../chain/index.js'
 import type { Asked, NativeRight } from './rights.js'
-import type { GrantedRight, RightsObject, Rules } from './rules.js'
+import type { GrantedRight, RightsObject, Rule, Rules } from './rules.js'
 
 /** the rights that every node of the cluster has on every stream */
 const OF_NODES: readonly NativeRight[] = [
@@ -71,6 +71,8 @@ export class GrantJudge {
   #subjects: Subjects | undefined
   /** those among them that may append to a stream, or consume one */
   #writers: Subjects | undefined
+  /** those among them with a grant that no stream's admin has made */
+  #vouched: Subjects | undefined
 
   /** @param isFollowed - returns true if the rules contain more than the cluster's initial permissions */
   constructor (options: GrantJudgeOptions, isFollowed: () => boolean) {
@@ -82,6 +84,7 @@ export class GrantJudge {
   changed (): void {
     this.#subjects = undefined
     this.#writers = undefined
+    this.#vouched = undefined
   }
 
   /** Returns true if the peer has any grant at all. @param byName - ignores the grants to everyone */
@@ -90,6 +93,14 @@ export class GrantJudge {
     this.#subjects ??= subjectsOf(catalog.rules, clock.nowMicros())
 
     return isAmong(this.#subjects.named, peer) || (!byName && this.#subjects.isAll)
+  }
+
+  /** Returns true if a grant names the peer. The grants of a stream's admin don't count. */
+  isVouchedFor (peer: string): boolean {
+    const { catalog: { rules }, clock } = this.#options
+    this.#vouched ??= subjectsIn(rules, grantedIn(rules, clock.nowMicros(), ({ byList }) => byList == null))
+
+    return isAmong(this.#vouched.named, peer)
   }
 
   gives (grantee: Grantee, right: NativeRight, asked: Asked): boolean {
@@ -224,12 +235,22 @@ function isPassedOn ({ rights, pattern }: Credential, right: GrantedRight, of: s
 }
 
 /** Returns the peers that have any permission, or one of some, by name, and whether everyone has one. */
-function subjectsOf ({ rules, groups, lists }: Rules, at: Timestamp, only?: readonly GrantedRight[]): Subjects {
-  const counted = [...rules.values()].filter(({ right }) => only?.some(one => INCLUDED_IN[one].includes(right)) ?? true)
-  const subjects = new Set([
-    ...counted.flatMap(({ subject, until }) => until == null || at < until ? [subject] : []),
-    ...[...lists.values()].flatMap(({ writers, readers, admins }) => [...writers, ...only ? [] : readers, ...admins])
+function subjectsOf (rules: Rules, at: Timestamp, only?: readonly GrantedRight[]): Subjects {
+  return subjectsIn(rules, [
+    ...grantedIn(rules, at, ({ right }) => only?.some(one => INCLUDED_IN[one].includes(right)) ?? true),
+    ...[...rules.lists.values()].flatMap((
+      { writers, readers, admins }
+    ) => [...writers, ...only ? [] : readers, ...admins])
   ])
+}
+
+/** Returns the subjects of the grants that count, and haven't ended. */
+function grantedIn ({ rules }: Rules, at: Timestamp, counts: (rule: Rule) => boolean): string[] {
+  return [...rules.values()].filter(rule => counts(rule) && at < (rule.until ?? Infinity)).map(({ subject }) => subject)
+}
+
+function subjectsIn ({ groups }: Rules, granted: readonly string[]): Subjects {
+  const subjects = new Set(granted)
   const isAll = subjects.delete(ALL)
 
   return { isAll, named: new Set([...subjects].flatMap(subject => groups.get(subject) ?? [subject])) }

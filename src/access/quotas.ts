@@ -82,6 +82,19 @@ export interface RatesOptions {
   readonly quotaOwnerOf: (peer: string, right: RatedRight, stream: StreamId) => string
 }
 
+export interface OverOptions {
+  /** names a separate budget of the same size */
+  readonly budget?: string | undefined
+  /** true for a part of a request that has begun within the quota. The next request waits longer */
+  readonly mayOverdraw?: boolean | undefined
+  /**
+   * The size of a long read's next piece. The piece waits until the quota has that much left, or a whole second's
+   * share, so that short reads go first. A negative size tolerates a debt of that size.
+   * @default 0
+   */
+  readonly bytes?: number | undefined
+}
+
 /** Limits what is appended and read on this node, per second: every node counts separately. */
 export class Rates {
   readonly #options: RatesOptions
@@ -108,20 +121,15 @@ export class Rates {
     }
   }
 
-  /**
-   * Returns why and how long the peer has to wait before it appends or reads more; undefined if it doesn't.
-   *
-   * @param options.budget - names a separate budget of the same size
-   * @param options.mayOverdraw - for a part of a request that has begun within the quota. The next one waits longer
-   */
+  /** Returns why and how long the peer has to wait before it appends or reads more; undefined if it doesn't. */
   over (
     client: Rated,
     right: RatedRight,
     stream: StreamId,
-    { budget = '', mayOverdraw }: { readonly budget?: string, readonly mayOverdraw?: boolean } = {}
+    { budget = '', mayOverdraw, bytes = 0 }: OverOptions = {}
   ): QuotaError | undefined {
     for (const { measure, rule, limiter } of this.#sharesOf(client, right, stream)) {
-      const backInMs = limiter.backInMs(budget + ruleKey(rule))
+      const backInMs = limiter.backInMs(budget + ruleKey(rule), measure === 'bytesPerSecond' ? bytes : 0)
       if (backInMs > (mayOverdraw === true ? 1000 * OVERDRAFT[measure]! / rule.quota![measure]! : 0)) {
         return overQuota(rule, measure, backInMs)
       }

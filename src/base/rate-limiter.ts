@@ -40,9 +40,11 @@ export class RateLimiter {
     return this.#most - used
   }
 
-  /** Returns how long it takes until the key's bucket is no longer empty, in ms. */
-  backInMs (key: string): number {
-    return Math.max(0, Math.ceil((this.#usedBy(key) - this.#most) / this.#perMs))
+  /** Returns how long it takes until the key's bucket has `amount`, or is full, in ms. */
+  backInMs (key: string, amount = 0): number {
+    const missing = this.#usedBy(key) + Math.min(amount, this.#most) - this.#most
+
+    return Math.max(0, Math.ceil(missing / this.#perMs))
   }
 
   /** Forgets the least recently used buckets that are full again, and so equal to new ones. */

@@ -32,7 +32,7 @@ import type {
   TailOptions
 } from './read/read-options.js'
 import type { ReaderContext } from './read/read-plan.js'
-import type { FramesPlan, Tail } from './read/stream-reads.js'
+import type { FramesPlan, LastRange, Tail } from './read/stream-reads.js'
 import type { ReadBatch } from './read/survivor-batch.js'
 import type { Divisible } from './authors/author-check.js'
 import type { AuthoredPartition } from './authors/partition-authors.js'
@@ -77,6 +77,13 @@ export class PartitionReads {
     const reads = this.#newReads({ ...limits, trust: plan.trust ?? this.#context.options.trust })
 
     return this.#iterate<ReadBatch>(plan, (plan, signal) => reads[call](plan, signal))
+  }
+
+  async heightOfLast (count: number, range: LastRange, signal: AbortSignal): Promise<Height> {
+    return await this.#context.calls.run(
+      signal,
+      async signal => await this.#readsWith(undefined).heightOfLast(count, range, signal)
+    )
   }
 
   poll ({ signal, ...plan }: ReturnType<typeof LONG_POLL_OPTIONS.of>): Promise<StreamBlock[]> {

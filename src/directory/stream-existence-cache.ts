@@ -1,7 +1,7 @@
 /**
  * Looks up streams for other nodes and clients: whether one exists, and where. The catalog answers the first question,
  * so a request for a stream that doesn't exist costs the cluster one read of the catalog's end, which concurrent
- * requests share, and a repeated one costs nothing. Lookups that involve other nodes are queued fairly for each peer.
+ * requests share, and a repeated one costs nothing. Lookups that involve other nodes are queued for each client.
  */
 import PQueue from 'p-queue'
 import { lruCache } from '../base/lru-cache.js'
@@ -9,9 +9,9 @@ import { BusyError, StreamNotFoundError } from '../base/errors.js'
 import type { Clock } from '../base/clock.js'
 import type { StreamId } from '../chain/index.js'
 
-/** maximum number of concurrent lookups for one peer */
+/** maximum number of concurrent lookups for one client */
 export const LOOKUPS_MAX = 16
-/** maximum number of waiting lookups for one peer */
+/** maximum number of waiting lookups for one client */
 export const LOOKUPS_WAITING_MAX = 256
 /** suggested delay for a peer that exceeds the limits, in ms */
 const BUSY_MS = 250
@@ -25,6 +25,8 @@ const ABSENT_MAX = 16_384
 
 export interface ExistenceOptions {
   readonly clock: Clock
+  /** returns the name under which a peer is limited @default its peer id */
+  readonly gate?: { clientOf(peer: string): string }
   /** returns true if the catalog names the stream, as far as this node has read it */
   readonly catalog: { isNamed(stream: StreamId): boolean }
   /** Reads the catalog up to the entries that were committed before the call. */
@@ -47,17 +49,18 @@ export class StreamExistenceCache {
    * @throws {BusyError} with a suggested delay, if too many are waiting
    */
   async lookFor<T> (peer: string, look: () => Promise<T>): Promise<T> {
-    const queue = this.#queues.get(peer) ?? new PQueue({ concurrency: LOOKUPS_MAX })
+    const client = this.#options.gate?.clientOf(peer) ?? peer
+    const queue = this.#queues.get(client) ?? new PQueue({ concurrency: LOOKUPS_MAX })
     if (queue.size >= LOOKUPS_WAITING_MAX) {
-      throw new BusyError(`Peer ${peer} has ${LOOKUPS_WAITING_MAX} look-ups that wait`, BUSY_MS)
+      throw new BusyError(`The client ${client} has ${LOOKUPS_WAITING_MAX} look-ups that wait`, BUSY_MS)
     }
 
-    this.#queues.set(peer, queue)
+    this.#queues.set(client, queue)
     try {
       return await queue.add(look)
     } finally {
       if (queue.size + queue.pending === 0) {
-        this.#queues.delete(peer)
+        this.#queues.delete(client)
       }
     }
   }

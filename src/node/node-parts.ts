@@ -29,6 +29,7 @@ export interface HostPorts {
   readonly refusals?: GateOptions['refusals']
   /** called each time that a peer violates a protocol */
   readonly offended?: GateOptions['onOffence']
+  readonly sharedAddressOf?: GateOptions['sharedAddressOf']
   /** multiaddrs of this node, with its peer id; empty before `start` */
   addresses(): string[]
   /** peer ids of the connected peers */

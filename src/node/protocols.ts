@@ -15,6 +15,7 @@ import { serveCalls } from '../protocols/wire/calls.js'
 import { Gate } from '../protocols/wire/gate.js'
 import { serveStreaming } from '../protocols/wire/streaming-rpc.js'
 import { PRODUCERS } from '../protocols/producers/calls.js'
+import type { Access } from '../access/access.js'
 import type { Admission } from '../protocols/wire/admission.js'
 import type { ShardTraffic } from '../actors/lifecycle/shard-traffic.js'
 import type { Clock } from '../base/clock.js'
@@ -49,6 +50,7 @@ export interface ProtocolsOptions {
   readonly claims: ClaimExchange
   readonly censusProtocol: Served
   readonly shards: { readonly count: number, isSharedWith(peer: string): boolean }
+  readonly access: Pick<Access, 'clientOf'>
   readonly admission: Admission
   readonly clusterLevel: ClusterLevel
   readonly gate: Gate
@@ -60,7 +62,9 @@ export interface ProtocolsOptions {
   readonly log: Logger
 }
 
-export function createGate ({ host, members, admission, clusterLevel, clock, log }: ProtocolsOptions): Gate {
+export function createGate (options: ProtocolsOptions): Gate {
+  const { host, members, admission, clusterLevel, clock, log } = options
+
   return new Gate({
     libp2p: host.protocols,
     admission,
@@ -72,6 +76,8 @@ export function createGate ({ host, members, admission, clusterLevel, clock, log
     onOffence: connection => {
       host.offended?.(connection)
     },
+    sharedAddressOf: host.sharedAddressOf,
+    clientOf: (peer, address) => options.access.clientOf(peer, address),
     refusals: host.refusals,
     onError: (err, protocol, peer) => {
       if (err instanceof ClosedError) {

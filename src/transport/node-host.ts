@@ -54,6 +54,8 @@ export interface NodeHost<S extends ServiceMap> extends Host<S & BasicServices> 
   readonly refusals: RejectionLog
   /** Reports a protocol violation by a peer. */
   offended(connection: Pick<Connection, 'remoteAddr'>): void
+  /** Returns the address whose clients share their limits; undefined at a member's address. */
+  sharedAddressOf(connection: Pick<Connection, 'remoteAddr'>): string | undefined
   /** @throws {InvalidArgumentError} naming the addresses that it can't listen on, such as one whose port is in use */
   start(): Promise<void>
 }
@@ -131,6 +133,7 @@ export async function createNodeHost<S extends ServiceMap> (
       offended: connection => {
         guard.offended(connection)
       },
+      sharedAddressOf: connection => guard.sharedAddressOf(connection),
       async start () {
         try {
           await libp2p.start()

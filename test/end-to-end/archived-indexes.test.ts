@@ -414,6 +414,21 @@ describe('an indexed stream in the archive', () => {
     expect(await failureOf(eventsOf(limited, { key: 'small' }))).to.be.instanceOf(QuotaError)
   })
 
+  it('lets a condition wait for the quota for reads only if it needs the archive', async () => {
+    const [stream] = await archived(24)
+    const writer = await cluster.connect(undefined, { deadlineMs: 3_000 })
+    const grant = { subject: writer.peerId, streams: stream.name }
+    await client.access.grant({ ...grant, rights: ['append'] })
+    await client.access.grant({ ...grant, rights: ['read'], quota: { bytesPerSecond: 100 } })
+    const limited = await writer.openStream(stream.name)
+
+    expect(await outcomesOf([create(limited, 'order-0')])).to.deep.equal(['KeyConflictError'])
+    expect(await outcomesOf([create(limited, 'new')])).to.deep.equal(['written'])
+    const refused = failureOf(create(limited, 'order-9'))
+    await cluster.sleep(65_000)
+    expect(await refused).to.be.instanceOf(QuotaError)
+  })
+
   it('leaves at most 15 % of its bytes on a node', async () => {
     const settings = { indexedHeaders: ['type', 'customer'], segmentBytes: SEGMENT_BYTES, frameBytesMax: 16 * 1024 }
     const stream = await client.createStream('measured', settings)

@@ -3,8 +3,11 @@ import { expect } from 'chai'
 import { QuotaError } from '../../src/base/errors.js'
 import { ANONYMOUS } from '../../src/access/users.js'
 import { KAFKA } from '../../src/features/kafka/wire/errors.js'
+import { signerOf } from '../../src/transport/keys.js'
+import { collect } from '../client/support.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { VirtualCluster } from '../cluster/virtual-cluster.js'
+import { HttpClient } from '../features/http-api/http-client.js'
 import { recordsOf } from '../features/kafka/raw-client.js'
 import { connectKafka } from '../features/kafka/virtual-brokers.js'
 import { gatewayWithSockets } from '../simulation/node/sim-socket.js'
@@ -18,7 +21,7 @@ describe('a quota for reads', () => {
   let operator: Client
 
   before(async () => {
-    cluster = await VirtualCluster.start(1, { closed: true, kafka: gatewayWithSockets })
+    cluster = await VirtualCluster.start(1, { closed: true, kafka: gatewayWithSockets, http: true })
     operator = await cluster.operator()
     for (const [name, partitions] of [['prices', 1], ['spread', 2]] as const) {
       const stream = await operator.createStream(name, { compact: true, partitions })
@@ -89,6 +92,96 @@ describe('a quota for reads', () => {
     expect(await failureOf(table.get('a'))).to.include({ name: 'QuotaError', subject: '*' })
   })
 
+  describe('for work without results', () => {
+    const NEVER_TOGETHER = { where: { headers: { a: 'x', b: 'x' } } }
+
+    before(async () => {
+      const stream = await operator.createStream('events', { indexedHeaders: ['a', 'b'] })
+      const headersOf = (at: number): Record<string, string> => at % 2 === 0 ? { a: 'x' } : { b: 'x' }
+      await stream.append(Array.from({ length: 8_000 }, (_, at) => ({ key: 'k', headers: headersOf(at), value: '1' })))
+    })
+
+    async function httpReader (): Promise<HttpClient> {
+      const key = signerOf(cluster.newKey())
+      const little = { bytesPerSecond: 100 }
+      await operator.access.grant({ subject: key.peerId, rights: ['read'], streams: 'events', quota: little })
+
+      return HttpClient.of(cluster, 0, key)
+    }
+
+    it('counts the entries of the index that a search has visited', async () => {
+      const reader = await cluster.connect(undefined, { deadlineMs: 3_000 })
+      await operator.access.grant({ subject: reader.peerId, rights: ['read'], streams: 'events', quota })
+      const stream = await reader.openStream('events')
+
+      expect(await collect(stream.stream(NEVER_TOGETHER))).to.deep.equal([])
+      expect(await failureOf(collect(stream.stream(NEVER_TOGETHER)))).to.be.instanceOf(QuotaError)
+    })
+
+    for (const query of ['header=a=x&header=b=x', 'last=8000&limit=1', 'key=k&last=8000&limit=1']) {
+      it(`answers ${query} over HTTP, and makes the next request wait`, async () => {
+        const reader = await httpReader()
+        const first = await reader.get(`stream/events?${query}`)
+        const second = await reader.get('stream/events?limit=1')
+
+        expect([first.status, second.status], first.text).to.deep.equal([200, 429])
+      })
+    }
+  })
+
+  describe('that a long read uses up', () => {
+    const BYTES_PER_SECOND = 200_000
+    const RECORDS = 50
+    const longReads: Record<string, (stream: Stream, http: HttpClient) => Promise<number>> = {
+      'of the whole stream': async stream => (await collect(stream.stream({ from: 1 }))).length,
+      'by key': async stream => (await collect(stream.stream({ key: 'long' }))).length,
+      'over HTTP': async (_, http) => (JSON.parse((await http.get('stream/history?from=1')).text) as unknown[]).length
+    }
+
+    before(async () => {
+      const stream = await operator.createStream('history', { keyIndex: true, compression: 'none' })
+      await stream.append({ key: 'short', value: '1' })
+      for (let count = 0; count < RECORDS; count++) {
+        await stream.append({ key: 'long', value: '1'.padEnd(100_000) })
+      }
+    })
+
+    for (const [what, readLong] of Object.entries(longReads)) {
+      it(`lets each short read go before the next piece of a read ${what}`, async () => {
+        const privateKey = cluster.newKey()
+        const reader = await cluster.connect(undefined, { privateKey })
+        const shared = { bytesPerSecond: BYTES_PER_SECOND }
+        await operator.access.grant({ subject: reader.peerId, rights: ['read'], streams: 'history', quota: shared })
+        const stream = await reader.openStream('history')
+        let count: number | undefined
+        const reading = readLong(stream, HttpClient.of(cluster, 0, signerOf(privateKey))).then(all => count = all)
+        const waitsMs = []
+        while (count == null) {
+          const beganMs = cluster.now()
+          await stream.table().get('short')
+          waitsMs.push(cluster.now() - beganMs)
+          await cluster.sleep(300)
+        }
+
+        expect(await reading).to.equal(RECORDS)
+        expect(Math.max(...waitsMs)).to.be.within(1_000, 1000 * 1_200_000 / BYTES_PER_SECOND)
+      })
+    }
+  })
+
+  it('only counts a key apart from its address if an admin of more than one stream has granted to it', async () => {
+    const [creator, named, listed, granted, stranger] = [1, 2, 3, 4, 5].map(() => cluster.newKey())
+    const idOf = (key: typeof creator): string => signerOf(key!).peerId
+    await operator.access.grant({ subject: idOf(named), rights: ['read'], streams: 'prices' })
+    await operator.createStream('own', { admins: [idOf(creator)], readers: [idOf(listed)] })
+    const admin = await cluster.connect(undefined, { privateKey: creator! })
+    await admin.access.grant({ subject: idOf(granted), rights: ['read'], streams: 'own' })
+    const { access } = cluster.world.machines[0]!.life!.core!.runtime
+
+    expect([creator, named, listed, granted, stranger].map(key => access.clientOf(idOf(key), 'address')))
+      .to.deep.equal(['address', idOf(named), 'address', 'address', 'address'])
+  })
+
   it("doesn't hold up the nodes' own work if everyone has it, and still limits clients", async () => {
     const stream = await operator.createStream('public', { compact: true })
     for (const key of 'abca') {
@@ -104,5 +197,6 @@ describe('a quota for reads', () => {
     await stream.compact()
     expect(cluster.now() - startMs).to.be.below(5_000)
     expect(await failureOf(table.get('a'))).to.include({ name: 'QuotaError', subject: '*' })
+    await operator.access.revoke({ subject: '*', streams: '*' })
   })
 })

@@ -120,6 +120,41 @@ describe('the gate', () => {
     await until(() => begun === PEER_CALLS_MAX + 1)
   })
 
+  it('gives the keys at one address the calls and the time of one key, except a key with a grant', async () => {
+    const granted = await world.node()
+    const node = await world.node({
+      sharedAddressOf: () => 'address',
+      clientOf: (peer, address) => peer === granted.peerId ? peer : address
+    })
+    node.members = new Set()
+    const work = Promise.withResolvers<void>()
+    const charged: Array<string | undefined> = []
+    await echo(node, {
+      streamsMax: PEER_CALLS_MAX,
+      handle: async (_channel, _peer, lane) => {
+        charged.push(lane?.client)
+        await work.promise
+      }
+    })
+    const ask = async ({ network }: TestNode): Promise<Channel> => {
+      const channel = await network.open(node.where, PROTOCOL, MiB, giveUpSignal())
+      channel.send(Uint8Array.of(1))
+      return channel
+    }
+    const keys = [await world.node(), await world.node(), await world.node()]
+    for (let call = 1; call <= PEER_CALLS_MAX; call++) {
+      await ask(keys[call % keys.length]!)
+      await until(() => charged.length === call)
+    }
+    const answer = await (await ask(await world.node())).read()
+    await ask(granted)
+    await until(() => charged.length > PEER_CALLS_MAX)
+    work.resolve()
+
+    expect(() => throwIfFailed(Failed.decode(answer!))).to.throw(BusyError, 'concurrent calls')
+    expect([...new Set(charged)]).to.deep.equal(['address', granted.peerId])
+  })
+
   it('aborts a stream on which no data arrives', async () => {
     const [node, peer] = [await world.node({ firstMessageTimeoutMs: 20 }), await world.node()]
     await echo(node)

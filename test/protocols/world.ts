@@ -42,7 +42,7 @@ export class World {
   readonly #nodes: TestNode[] = []
 
   async node (
-    options: Partial<Pick<GateOptions, 'firstMessageTimeoutMs' | 'clock'>> = {},
+    options: Partial<Pick<GateOptions, 'firstMessageTimeoutMs' | 'clock' | 'sharedAddressOf' | 'clientOf'>> = {},
     changes: Libp2pOptions = {}
   ): Promise<TestNode> {
     const libp2p = await startLibp2p(changes)

@@ -32,6 +32,12 @@ export interface ReaderContext extends Omit<ClientContext, 'calls'> {
   readonly windowBytes?: number | undefined
 }
 
+/**
+ * Is called with the number of bytes that a read has made the nodes examine, and doesn't return. A gateway reads with
+ * its node's key, and charges these bytes to its own client.
+ */
+export type OnExamined = (bytes: number) => void
+
 /** A read's position in one node's copy of a segment. */
 export interface NodePlace {
   readonly height: Height

@@ -17,7 +17,7 @@ import type { Run } from '../../chain/heights.js'
 import type { DescribedSegment, Height, SegmentId, Survivor, Timestamp } from '../../chain/index.js'
 import type { From } from '../validators.js'
 import type { ReaderContext, ReadPlan } from './read-plan.js'
-import type { FramesPlan, PollPlan, Tail } from './stream-reads.js'
+import type { FramesPlan, LastRange, PollPlan, Tail } from './stream-reads.js'
 import type { ReadBatch } from './survivor-batch.js'
 import type { VerifiedSurvivors } from './verify.js'
 
@@ -41,7 +41,7 @@ export class RecordReads extends StreamReads {
     const until = plan.until == null ? undefined : await this.heightOfBound(plan.until, plan, signal)
     let at: From = after ?? from
     if (after == null && last != null) {
-      at = await this.heightOfLast(last, until, plan.fresh, signal)
+      at = await this.heightOfLast(last, { until, fresh: plan.fresh }, signal)
     } else if (after == null && from === 'start') {
       at = this.#context.kept?.height ?? 0
     }
@@ -237,8 +237,15 @@ export class RecordReads extends StreamReads {
     )
   }
 
-  protected override async heightOfEarlier (count: number, below: Height, signal: AbortSignal): Promise<Height> {
-    return (await this.#lastSurvivors(below, count, signal))[0]?.height ?? below
+  protected override async heightOfEarlier (
+    count: number,
+    { until, onExamined }: LastRange & { until: Height },
+    signal: AbortSignal
+  ): Promise<Height> {
+    const survivors = await this.#lastSurvivors(until, count, signal)
+    onExamined?.(survivors.reduce((sum, { data }) => sum + data.length, 0))
+
+    return survivors[0]?.height ?? until
   }
 
   async #lastSurvivors (below: Height, count: number, signal: AbortSignal): Promise<Survivor[]> {

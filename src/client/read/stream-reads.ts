@@ -16,7 +16,7 @@ import type { StreamBlock } from './block.js'
 import type { ReadBatch } from './survivor-batch.js'
 import type { ReadPosition } from './place.js'
 import type { FRAMES_OPTIONS, LONG_POLL_OPTIONS } from './read-options.js'
-import type { NodePlace, ReaderContext, ReadPlan } from './read-plan.js'
+import type { NodePlace, OnExamined, ReaderContext, ReadPlan } from './read-plan.js'
 
 /** the approximate number of control blocks, such as the seal, at the end of a segment */
 const CONTROL_BLOCKS = 8
@@ -37,6 +37,11 @@ export type FramesPlan =
   & Partial<Omit<ReturnType<typeof FRAMES_OPTIONS.of>, 'fresh'>>
   & Pick<ReadPlan, 'fresh' | 'limit'>
   & { readonly follow: boolean }
+
+/** Where a search for a stream's last records ends. */
+export interface LastRange extends Pick<ReadPlan, 'until' | 'fresh'> {
+  readonly onExamined?: OnExamined | undefined
+}
 
 export type PollPlan = Omit<ReturnType<typeof LONG_POLL_OPTIONS.of>, 'signal' | 'trust' | 'authors' | 'onRejected'>
 
@@ -281,7 +286,7 @@ export class StreamReads {
     const until = before == null ? undefined : await this.heightOfBound(before, { follow, fresh }, signal)
     const start = last == null
       ? after ?? from
-      : await this.#heightOfLast(last, until, fresh, signal).then(({ from }) => from)
+      : await this.#heightOfLast(last, { until, fresh }, signal).then(({ from }) => from)
     const waitMs = follow ? Number.POSITIVE_INFINITY : 0
     let height: Height | undefined
     const onPlace: ReadPlan['onPlace'] = place => {
@@ -403,45 +408,47 @@ export class StreamReads {
   }
 
   /** Like `#heightOfLast`, but also counts the surviving records in the compacted part of the stream. */
-  protected async heightOfLast (
-    count: number,
-    before: Height | undefined,
-    fresh: ReadPlan['fresh'],
-    signal: AbortSignal
-  ): Promise<Height> {
-    const { from, missing } = await this.#heightOfLast(count, before, fresh, signal)
+  async heightOfLast (count: number, range: LastRange, signal: AbortSignal): Promise<Height> {
+    const { from, missing } = await this.#heightOfLast(count, range, signal)
 
     return missing === 0 || from === 0
       ? from
-      : await this.heightOfEarlier(missing, Math.min(from, before ?? from), signal)
+      : await this.heightOfEarlier(missing, { ...range, until: Math.min(from, range.until ?? from) }, signal)
   }
 
   /**
-   * Returns the height of the record that is `count` records before `below`, in the part of the stream whose segments
+   * Returns the height of the record that is `count` records before `until`, in the part of the stream whose segments
    * are deleted. Only a compacted stream has such records.
    */
-  protected async heightOfEarlier (_count: number, below: Height, _signal: AbortSignal): Promise<Height> {
-    return below
+  protected async heightOfEarlier (
+    _count: number,
+    { until }: LastRange & { until: Height },
+    _signal: AbortSignal
+  ): Promise<Height> {
+    return until
   }
 
   /**
-   * Returns the height from which a read gets the last `count` data blocks before `before`, or before the end. If the
+   * Returns the height from which a read gets the last `count` data blocks before `until`, or before the end. If the
    * kept segments have fewer data blocks, `missing` is the number of blocks that they lack.
    */
   async #heightOfLast (
     count: number,
-    before: Height | undefined,
-    fresh: ReadPlan['fresh'],
+    { until, fresh, onExamined }: LastRange,
     signal: AbortSignal
   ): Promise<{ readonly from: Height, readonly missing: number }> {
     const { end, recoveries } = await this.#end({ fresh }, signal)
-    let from = Math.min(before ?? Infinity, end)
+    const runsOf = (batch: VerifiedBatch): readonly Run[] => {
+      onExamined?.(batch.frames.reduce((sum, { length }) => sum + length, 0))
+      return dataRuns(batch)
+    }
+    let from = Math.min(until ?? Infinity, end)
     let missing = count
     for (let back = count, kept = 0; missing > 0 && from > kept; back = missing + CONTROL_BLOCKS) {
       const range = rangeBelow(recoveries, from, back)
       from = Math.max(kept, range.from)
       // The heights of the data blocks are collected as ranges, because there may be too many blocks to keep in memory.
-      const found = await this.#between(from, range.to, dataRuns, signal)
+      const found = await this.#between(from, range.to, runsOf, signal)
       for (const run of found.all.reverse()) {
         if (run.to - run.from >= missing) {
           return { from: run.to - missing, missing: 0 }

@@ -76,9 +76,11 @@ export async function serveAppend (gate: Gate, service: AppendService): Promise<
 class AppendServer {
   readonly #channel: Channel
   readonly #peer: string
+  /** the name under which the peer is limited */
+  readonly #client: string
   readonly #service: AppendService
   readonly #window = new ReceiveWindow()
-  /** bytes being appended, by peer; all sessions share this map */
+  /** bytes being appended, by client; all sessions share this map */
   readonly #inFlight: Map<string, number>
   /** the last ack of each stream, for which the next one waits */
   readonly #last = new Map<StreamId, Promise<void>>()
@@ -101,6 +103,7 @@ class AppendServer {
   ) {
     this.#channel = channel
     this.#peer = peer
+    this.#client = lane?.client ?? peer
     this.#service = service
     this.#inFlight = inFlight
     this.#admission = gate.admission
@@ -157,12 +160,12 @@ class AppendServer {
 
     // The selectors of a request can be much larger than its frame.
     const heldBytes = Math.max(bytes + REQUEST_BYTES, message.length)
-    const ofPeer = (this.#inFlight.get(this.#peer) ?? 0) + heldBytes
-    this.#inFlight.set(this.#peer, ofPeer)
+    const ofClient = (this.#inFlight.get(this.#client) ?? 0) + heldBytes
+    this.#inFlight.set(this.#client, ofClient)
     let appended: Promise<AppendAck>
-    if (ofPeer > PEER_IN_FLIGHT_BYTES_MAX) {
+    if (ofClient > PEER_IN_FLIGHT_BYTES_MAX) {
       appended = Promise.reject(
-        new BusyError(`Peer ${this.#peer} has more than ${PEER_IN_FLIGHT_BYTES_MAX} bytes in flight`, BUSY_MS)
+        new BusyError(`The client ${this.#client} has more than ${PEER_IN_FLIGHT_BYTES_MAX} bytes in flight`, BUSY_MS)
       )
     } else if (need != null && need.level > this.#cluster.catalog.level) {
       appended = refuseAbove(need, this.#cluster)
@@ -217,11 +220,11 @@ class AppendServer {
 
   #used (bytes: number, heldBytes: number): number {
     this.#inFlightBytes -= bytes
-    const ofPeer = this.#inFlight.get(this.#peer)! - heldBytes
-    if (ofPeer === 0) {
-      this.#inFlight.delete(this.#peer)
+    const ofClient = this.#inFlight.get(this.#client)! - heldBytes
+    if (ofClient === 0) {
+      this.#inFlight.delete(this.#client)
     } else {
-      this.#inFlight.set(this.#peer, ofPeer)
+      this.#inFlight.set(this.#client, ofClient)
     }
 
     return this.#window.used(bytes)

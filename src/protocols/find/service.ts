@@ -11,6 +11,11 @@ export function fingerprintOf ({ records, hasMore }: Pick<FindAnswer, 'records' 
   return `${records.map(({ height, survivor }) => `${height}:${toHex(sha256(survivor))}`).join()} ${hasMore}`
 }
 
+/** Returns the size of an answer's records. */
+export function bytesOfFound ({ records }: Pick<FindAnswer, 'records'>): number {
+  return records.reduce((sum, { survivor }) => sum + survivor.length, 0)
+}
+
 /**
  * @param mayGetOne - whether `alter` would add a key index; undefined if that is unknown
  * @param selector - what the caller wants to find. The remedy also indexes its headers

@@ -26,7 +26,7 @@ export interface StreamAnswer<Event> {
   readonly failure: Uint8Array
 }
 
-/** most bytes waiting to be written for one peer: beyond it, each of its runs sends one piece at a time */
+/** most bytes waiting to be written for one client: beyond it, each of its runs sends one piece at a time */
 export const PEER_QUEUED_BYTES_MAX = 32 * 1024 * 1024
 
 /** An answer of this size shows that its receiver works through a backlog, which counts as long work. */
@@ -152,8 +152,9 @@ export async function serveStreaming<Request, Event, ClientMessage = never> (
     })
     const caller = listenToCaller(channel, peer, definition, window, cluster)
     const isAbandoned = (): boolean => stop.signal.aborted
-    const ofPeer = channels.get(peer) ?? new Set()
-    channels.set(peer, ofPeer.add(channel))
+    const client = lane?.client ?? peer
+    const ofClient = channels.get(client) ?? new Set()
+    channels.set(client, ofClient.add(channel))
 
     try {
       if (definition.between === 'nodes') {
@@ -183,7 +184,7 @@ export async function serveStreaming<Request, Event, ClientMessage = never> (
             channel.send(...definition.encodeEvent(event))
           }
         })
-        if (queuedBytes(ofPeer) > PEER_QUEUED_BYTES_MAX) {
+        if (queuedBytes(ofClient) > PEER_QUEUED_BYTES_MAX) {
           await channel.drained()
         } else if (lane == null && isBacklog) {
           // Other nodes have no lane, but encrypting a whole window for them in one turn would delay appends.
@@ -203,9 +204,9 @@ export async function serveStreaming<Request, Event, ClientMessage = never> (
         channel.send(encodeFailed(err))
       }
     } finally {
-      ofPeer.delete(channel)
-      if (ofPeer.size === 0) {
-        channels.delete(peer)
+      ofClient.delete(channel)
+      if (ofClient.size === 0) {
+        channels.delete(client)
       }
       caller.stop()
     }

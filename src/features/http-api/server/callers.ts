@@ -90,7 +90,7 @@ export class Callers {
     const login = authorization == null
       ? this.#loginWithoutHeader(connection, sender)
       : await this.#logInSoon(authorization, sender, signal)
-    const client = this.#runtime.access.isKnown(login.peer) ? login.peer : addressGroupOf(sender.host)
+    const client = this.#runtime.access.clientOf(login.peer, addressGroupOf(sender.host))
 
     return { ...login, ...sender, client, clientId: '' }
   }

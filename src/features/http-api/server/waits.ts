@@ -18,6 +18,8 @@ export interface QuotaUse {
   readonly right: RatedRight
   readonly stream: StreamId
   readonly used: { readonly bytes: number, readonly blocks: number }
+  /** what the quota must have left, as in `OverOptions` @default 0 */
+  readonly wantedBytes?: number
   /** how long the request may wait, in ms */
   readonly waitMs: number
   readonly signal: AbortSignal
@@ -26,10 +28,17 @@ export interface QuotaUse {
 /** Waits until a client is within its quota, and counts a use. @throws {QuotaError} if that would take too long */
 export async function useQuota (
   { access: { rates }, clock }: Pick<HttpRuntime, 'access' | 'clock'>,
-  { caller, right, stream, used, waitMs, signal }: QuotaUse
+  { caller, right, stream, used, wantedBytes = 0, waitMs, signal }: QuotaUse
 ): Promise<void> {
   const untilMs = clock.nowMs() + waitMs
-  for (let over = rates.over(caller, right, stream); over != null; over = rates.over(caller, right, stream)) {
+  // A large page only lets other reads go first once. They could otherwise keep it waiting permanently.
+  const yieldsUntilMs = clock.nowMs() + (rates.over(caller, right, stream, { bytes: wantedBytes })?.retryAfterMs ?? 0)
+  for (;;) {
+    const bytes = clock.nowMs() < yieldsUntilMs ? wantedBytes : Math.min(0, wantedBytes)
+    const over = rates.over(caller, right, stream, { bytes })
+    if (over == null) {
+      break
+    }
     if (clock.nowMs() + over.retryAfterMs > untilMs) {
       throw over
     }

@@ -1,9 +1,9 @@
 /** How searches load records from the archive: who pays, how long they wait, and how much one answer may load. */
 import { ArchiveDamagedError, ArchiveUnavailableError, BusyError } from '../../../../base/errors.js'
-import type { Access } from '../../../../access/access.js'
 import type { ColdReader } from '../../../../actors/sealed/cold-storage.js'
 import type { Clock } from '../../../../base/clock.js'
-import type { Height, StreamId } from '../../../../chain/index.js'
+import type { Height } from '../../../../chain/index.js'
+import type { SearchPayer } from './search-payer.js'
 
 /** about the size of a chunk, which is the least that a node can load from an object */
 const CHUNK_BYTES = 1024 * 1024
@@ -42,7 +42,6 @@ export class LoadEstimate {
 }
 
 export interface ArchiveLoadsOptions {
-  readonly access: Pick<Access, 'rates'>
   readonly clock: Clock
 }
 
@@ -57,14 +56,12 @@ export class ArchiveLoads {
   }
 
   /** Describes a search for the archive. What is loaded for it counts against its caller's quota for reads. */
-  readerFor (peer: string, stream: StreamId): ColdReader {
-    const { access: { rates }, clock } = this.#options
-
+  readerFor (payer: SearchPayer): ColdReader {
     return {
-      peer,
-      waitMs: clock.nowMs() < this.#failingUntilMs ? FAILING_WAIT_MS : undefined,
+      peer: payer.peer,
+      waitMs: this.#options.clock.nowMs() < this.#failingUntilMs ? FAILING_WAIT_MS : undefined,
       isScattered: true,
-      onChunks: bytes => rates.count(peer, 'read', stream, { bytes, blocks: 0 })
+      onChunks: bytes => payer.examine(bytes)
     }
   }
 

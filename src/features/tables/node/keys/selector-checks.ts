@@ -15,6 +15,7 @@ import type { AppendRequest, SelectorCondition } from '../../../../protocols/app
 import type { KeySearch } from './key-search.js'
 import type { ConditionOutcome } from './latest-checks.js'
 import type { OpenRecords } from './open-records.js'
+import type { SearchPayer } from './search-payer.js'
 
 /**
  * The steps without a match that the conditions of a frame may take while the shard waits. After that, a search checks
@@ -41,20 +42,20 @@ interface SearchedCondition extends SelectorCondition {
 
 export class SelectorChecks {
   readonly #options: SelectorChecksOptions
-  readonly #caller: string
+  readonly #payer: SearchPayer
   readonly #conditions: readonly SearchedCondition[]
   /** the stream's recoveries, once they are looked up, and the number of heights that they have skipped */
   #recovered: { readonly gaps: number, readonly recoveries: readonly Recovery[] } = { gaps: 0, recoveries: [] }
 
   /** @throws {InvalidArgumentError} if the conditions are too large, or one names no record of the frame */
-  constructor ({ frame, ifNone = [] }: AppendRequest, caller: string, options: SelectorChecksOptions) {
+  constructor ({ frame, ifNone = [] }: AppendRequest, payer: SearchPayer, options: SelectorChecksOptions) {
     checkTermCount(ifNone.flatMap(({ selector }) => selector))
     const stray = ifNone.find(({ index }) => index >= frame.count)
     if (stray != null) {
       throw new InvalidArgumentError(`ifNone names record ${stray.index}, but the frame's last is ${frame.count - 1}`)
     }
     this.#options = options
-    this.#caller = caller
+    this.#payer = payer
     this.#conditions = ifNone.map(({ index, selector, from }) => ({ index, selector, from, searchedTo: from }))
   }
 
@@ -100,7 +101,7 @@ export class SelectorChecks {
   /** Searches the committed records below a height. If a trim removes some meanwhile, the next check fails. */
   async #search ({ stream }: SegmentOwner, condition: SearchedCondition, to: Height): Promise<void> {
     const { selector, searchedTo: from } = condition
-    const query = { stream, selector, from, to, limit: 1, newestFirst: true, isForwarded: false, caller: this.#caller }
+    const query = { stream, selector, from, to, limit: 1, newestFirst: true, isForwarded: false, payer: this.#payer }
     try {
       const { records } = await this.#options.keySearch.find(query)
       condition.match = records[0]?.height

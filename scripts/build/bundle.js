@@ -34,7 +34,7 @@ const LIBRARY = {
   index: 'dist/src/api/index.js',
   client: 'dist/src/api/client-over-libp2p.js',
   node: 'dist/src/api/node/index.js',
-  chain: 'dist/src/chain/index.js',
+  chain: 'dist/src/api/chain.js',
   tlog: 'dist/src/features/publish/index.js',
   backup: 'dist/src/features/backup/index.js',
   archive: 'dist/src/features/backup/offline/index.js'

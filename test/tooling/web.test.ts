@@ -254,16 +254,16 @@ describe('the library without Node.js', () => {
     await writeFile(
       file,
       `
-      import { verifyProofFile, verifyWithWebCrypto, FrameBuilder } from 'catenary/chain'
+      import { verifyProofFile, verifyWithWebCrypto, decodeRecord } from 'catenary/chain'
       import { Client, overLibp2p } from 'catenary/client'
       export { openArchive } from 'catenary/archive'
 
       export const text = async (file: Uint8Array): Promise<string[]> =>
         (await verifyProofFile(file, verifyWithWebCrypto)).blocks.map(({ data }) => new TextDecoder().decode(data))
       export const client = (...own: Parameters<typeof overLibp2p>): Client => new Client(overLibp2p(...own), { peers: [] })
-      export const frame: Uint8Array = new FrameBuilder().finish().bytes
+      export const value: Uint8Array = decodeRecord(new Uint8Array(3)).value!
       // @ts-expect-error there is no Buffer here
-      export const buffer: Buffer = frame
+      export const buffer: Buffer = value
     `
     )
     const said = await compile(

@@ -1,0 +1,37 @@
+/** `catenary/chain`: verifies and decodes proofs, tokens and statements, without a cluster and on any platform. */
+export {
+  authorOf,
+  decodeProof,
+  decodeRecord,
+  encodeProof,
+  formatToken,
+  parseToken,
+  readStatement,
+  reportLines,
+  verifyErasureFile,
+  verifyProof,
+  verifyProofFile,
+  verifyProofFiles,
+  verifyWithWebCrypto
+} from '../chain/index.js'
+export { InvalidProofError } from '../base/errors.js'
+export type {
+  ErasurePlace,
+  Height,
+  JoinedReport,
+  Proof,
+  Proven,
+  ProvenBlock,
+  ProvenErasures,
+  RecordHeader,
+  ReportState,
+  SegmentId,
+  Statement,
+  StreamId,
+  StreamRecord,
+  Timestamp,
+  Token,
+  VerifyFileOptions,
+  VerifyProofOptions,
+  VerifySignature
+} from '../chain/index.js'

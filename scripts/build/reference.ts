@@ -9,6 +9,7 @@ import { describeSpec } from '../../src/cli/syntax/syntax-command.js'
 import { APIS } from '../../src/features/kafka/wire/apis.js'
 import { flagsOf } from '../../src/node/start/option-kinds.js'
 import { NODE_OPTIONS } from '../../src/node/start/options.js'
+import type { OptionSpec } from '../../src/cli/syntax/syntax.js'
 import type { SyntaxCommand } from '../../src/cli/syntax/syntax-command.js'
 
 const REFERENCE_FILE = new URL('../../../docs/reference/commands.md', import.meta.url)
@@ -24,6 +25,7 @@ const INTRODUCTION = `# Reference of the command line
 - A \`<duration>\` has a unit: \`250ms\`, \`30s\`, \`10min\`, \`1.5h\`, \`7d\` or \`2w\`. Only \`0\` needs none.
 - A \`<size>\` is a number of bytes, or has a unit: \`64KiB\`, \`1.5GiB\`, \`20MB\`.
 - An option without a value is turned off by \`--no-\` before its name, as in \`--no-erasable\`.
+- An advanced option only appears in \`--help --all\`, and may change in any version.
 - Arguments after \`--\` are never options.
 - The exit code is 0 after a success, 1 after a failure, and 2 for invalid arguments.`
 
@@ -71,14 +73,14 @@ function sectionsOf (command: SyntaxCommand, level: string, explained: Map<strin
   const flagOf = (name: string): string => code(command.options.find(({ long }) => long === `--${name}`)!.flags)
   const rows = [
     ...[...syntax.positionals].map(([name, spec]) => [code(`<${name}>`), prose(describeSpec(spec))]),
-    ...[...syntax.flags].map(([name, spec]) => [flagOf(name), prose(describeSpec(spec))])
+    ...[...syntax.flags].map(([name, spec]) => [flagOf(name), meaningOf(spec)])
   ]
   const nodeRows = (): string[][] =>
     [...syntax.flags].map(([name, spec]) => [
       flagOf(name),
       code(spec.variable!),
       libraryNameOf(name),
-      prose(describeSpec({ ...spec, variable: undefined }))
+      meaningOf({ ...spec, variable: undefined })
     ])
   const usage = [
     `${command.synopsis}${command.isGroup ? ' <command>' : ''}`,
@@ -96,6 +98,10 @@ function sectionsOf (command: SyntaxCommand, level: string, explained: Map<strin
       : [list(withoutRepeats(rows, command, explained))],
     ...command.subcommands.flatMap(each => sectionsOf(each, `${level}#`, explained))
   ]
+}
+
+function meaningOf (spec: OptionSpec): string {
+  return `${spec.isAdvanced === true ? '(advanced) ' : ''}${prose(describeSpec(spec))}`
 }
 
 /** Replaces the long rows that earlier commands have explained by one link to each of these commands. */

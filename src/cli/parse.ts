@@ -128,6 +128,7 @@ export async function commandTree (
 ): Promise<SyntaxCommand> {
   const build = (definition: Definition): SyntaxCommand => {
     const command = new SyntaxCommand(definition.words, definition.describe, definition.syntax(), definition.example)
+    command.showsAdvanced = args.includes('--all')
     command.addFlags(COMMON, COMMON_HEADING)
     if (!command.syntax.flags.has('zone')) {
       command.addFlags(ZONE, COMMON_HEADING)

@@ -291,8 +291,8 @@ export class CoreStream<T = unknown, In = InputOf<T>> {
   }
 
   /**
-   * Like `stream`, but yields many blocks at a time. A batch has verified frames or, in the compacted part of a stream,
-   * the records that have survived the compaction.
+   * Like `stream`, but yields many verified records at a time, and only decodes those that the caller iterates over.
+   * This is the fastest way to read.
    */
   batches (options?: ReadOptions): Read<ReadBatch<T | null>> {
     return new StreamReader<T | null>(this.parts, 'batches', options).batches()
@@ -302,6 +302,7 @@ export class CoreStream<T = unknown, In = InputOf<T>> {
    * Like `stream`, but yields the verified frames without decoding blocks, for maximum throughput. Includes frames of
    * all kinds; a batch's `blocks()` returns only its data blocks. The compacted part of a stream has no frames, and
    * counts as trimmed here. Use `batches` to get its remaining records.
+   * @internal
    */
   frames (options?: ReadOptions): Read<VerifiedBatch<T | null>> {
     return new StreamReader<T | null>(this.parts, 'frames', options).batches() as Read<VerifiedBatch<T | null>>

@@ -24,6 +24,8 @@ export interface SettingDeclaration<T> {
   readonly ifLeftOut?: string
   /** the flag of `stream create`, and of `stream alter` unless the setting never changes */
   readonly flag?: string
+  /** true if the flag only appears with `--help --all` */
+  readonly isAdvanced?: boolean
   /** the flag's text in the help, which adds the default and whether the setting can change */
   readonly help?: string
   /** the title of the setting's row in `stream info` and in the console */

@@ -113,9 +113,9 @@ export interface StreamSettings {
   readonly mediaType?: string | undefined
   /** whether the data of individual blocks may be erased later. A change applies to new segments only @default true */
   readonly erasable?: boolean | undefined
-  /** peer ids that may append, or `*` for everyone, in addition to admins and grants @default none */
+  /** peer ids that may append to an internal stream, or `*` for everyone. Other streams use grants @internal */
   readonly writers?: readonly string[]
-  /** peer ids that may read, or `*` for everyone, in addition to admins and grants @default none */
+  /** like `writers`, for reads @internal */
   readonly readers?: readonly string[]
   /** peer ids that have full access and may grant permissions @default the creator */
   readonly admins?: readonly string[]
@@ -205,6 +205,7 @@ const DECLARATIONS = {
   frameBytesMax: {
     ...sizeValue(FRAME_HEADER_BYTES + 8, FRAME_BYTES_MAX),
     flag: 'frame-size',
+    isAdvanced: true,
     help: 'maximum bytes of a frame, up to 1MiB; it can only be increased',
     label: 'frame size',
     default: FRAME_BYTES_MAX
@@ -319,16 +320,12 @@ const DECLARATIONS = {
   writers: {
     ...peersValue,
     ifLeftOut: "let the cluster's permissions decide",
-    flag: 'writers',
-    help: 'name or peer id of a key that can append, or * for everyone; can be repeated, and sets the whole list',
     label: 'writers',
     default: []
   },
   readers: {
     ...peersValue,
     ifLeftOut: "let the cluster's permissions decide",
-    flag: 'readers',
-    help: 'key that may read, or *',
     label: 'readers',
     default: []
   },
@@ -336,7 +333,7 @@ const DECLARATIONS = {
     ...peersValue,
     ifLeftOut: "make this client's key the admin",
     flag: 'admins',
-    help: 'key that may change and lock it, or *',
+    help: 'name or peer id of a key that may change and lock it, or *; can be repeated, and sets the whole list',
     label: 'admins'
   }
 } satisfies { readonly [Name in SettingName]: SettingDeclaration<NonNullable<StreamSettings[Name]>> }

@@ -67,7 +67,7 @@ describe('the command line', () => {
         ['stream create x --segment-size big', '--segment-size: invalid size big'],
         ['stream create x --segment-size 1KiB', '--segment-size: invalid size 1KiB'],
         ['stream create x --frame-size 2MiB', '--frame-size: invalid size 2MiB'],
-        ['stream create x --writers m!', '--writers: invalid peer id m!'],
+        ['stream create x --admins m!', '--admins: invalid peer id m!'],
         ['stream create x --durability some', '--durability: invalid value some'],
         ['stream create größe', '"größe"'],
         [`stream create ${'x'.repeat(256)}`, 'invalid stream name'],
@@ -175,13 +175,12 @@ describe('the command line', () => {
     })
   })
 
-  it('lists commands and options, with descriptions and defaults', async () => {
+  it('lists all commands on one screen, and describes each with its defaults', async () => {
     const { code, stdout } = await shell.run('--help')
     expect(code).to.equal(0)
-    expect(stdout.trimEnd().split('\n')).to.have.length.at.most(45)
-    const listed = [...stdout.matchAll(/^  (?!catenary|echo)([a-z][a-z, -]*?)  /gm)].flatMap(([, names]) =>
-      names!.split(', ')
-    )
+    expect(stdout.trimEnd().split('\n')).to.have.length.at.most(23)
+    expect(stdout).to.not.match(/.{81}/)
+    const listed = [...stdout.matchAll(/^  [a-z ]+: +(.*)/gm)].flatMap(([, names]) => names!.split(', '))
     expect(listed).to.have.members((await commandTree()).subcommands.map(command => command.name()))
 
     expect((await shell.run('-h')).stdout).to.equal(stdout)
@@ -196,6 +195,8 @@ describe('the command line', () => {
     const help = async (line: string): Promise<string> => (await shell.run(line)).stdout.replaceAll(/\s+/g, ' ')
 
     expect(await help('read --help')).to.contain('[default: CATENARY_PEERS,').and.contain('[default: CATENARY_KEY,')
+    expect(await help('node --help')).to.contain('catenary node --help --all').and.not.contain('--index-memory')
+    expect(await help('node --help --all')).to.contain('Advanced options').and.contain('--index-memory')
     expect(await help('node --help')).to.contain('with --init, --join or --expect a free port of 127.0.0.1')
   })
 

@@ -29,12 +29,12 @@ describe('a key with a name', () => {
 
   it('gets and loses permissions by that name, and has one row for each grant', async () => {
     await catenary('grant shop create,append,read orders')
-    await catenary('stream create audit --writers shop')
+    await catenary('stream create audit --admins shop')
     const rows = (await catenary('access --for shop')).trim().split('\n').slice(1)
     const named = `shop (${shop.peerId})`
 
     expect(rows.map(row => row.split(/ {2,}/).slice(0, 3)))
-      .to.deep.equal([[named, 'append,create,read', 'orders'], [named, 'append', 'audit']])
+      .to.deep.equal([[named, 'append,create,read', 'orders'], [named, 'admin', 'audit']])
     expect(await catenary('stream info audit')).to.contain(named)
     await catenary('revoke shop *')
     expect(JSON.parse(await catenary('access --for shop --json'))).to.deep.equal({ entries: [] })

@@ -187,7 +187,7 @@ describe('the commands, for a stream with partitions', () => {
     const forWhole = [
       'stream remove carts/0',
       'stream remove carts/1',
-      'stream alter carts/0 --readers *',
+      'stream alter carts/0 --admins *',
       'stream alter carts/1 --partitions 4',
       'group delete carts/0 billing'
     ]

@@ -80,6 +80,7 @@ export const command = defineCommand('append <stream> [files..]', 'append lines 
       .option('tokens', { type: 'boolean', default: false, describe: 'print the token of each block' })
       .option('proof', textOption('file to write a proof of the appended blocks to'))
       .option('linger', {
+        isAdvanced: true,
         ...durationOption(
           { min: '0s', max: '1min', unit: 'ms' },
           'time that a block may wait for others to share its frame, while earlier frames are in flight'

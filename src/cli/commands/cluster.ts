@@ -149,13 +149,13 @@ export const command = defineCommand('cluster', 'create a cluster, admit nodes t
       example: '--dry-run',
       options: cli =>
         cli
-          .option(
-            'level',
-            numberOption(
+          .option('level', {
+            ...numberOption(
               { min: 1, max: 2 ** 32 - 1, whole: true },
               'new level [default: what the upgraded nodes support]'
-            )
-          )
+            ),
+            isAdvanced: true
+          })
           .option('dry-run', { type: 'boolean', default: false, describe: 'only check that it can be raised' }),
       run: ({ level: wanted, dryRun }) => async context => {
         await followContext(context)

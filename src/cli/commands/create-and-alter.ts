@@ -80,9 +80,9 @@ export const alterCommand = defineCommand('alter <stream>', "change a stream's s
       const signal = terminal.interrupt
       const stream = await client.openStream(name, { signal })
       const change = await withPeerIds(settingsIn(flags, stream.settings.compact), { client, terminal, output })
-      const { partitions, compact, writers, readers, admins } = change
-      if (writers != null || readers != null || admins != null || partitions != null) {
-        stream.checkWhole(partitions == null ? 'a list of peers' : '--partitions')
+      const { partitions, compact, admins } = change
+      if (admins != null || partitions != null) {
+        stream.checkWhole(partitions == null ? '--admins' : '--partitions')
       }
       const wantsArchive = archiving === true || (archiveAfter ?? 0) > 0
       if (wantsArchive && Boolean(change.compact)) {
@@ -187,16 +187,11 @@ async function confirmGrowth (
   }
 }
 
-/** Replaces the names of keys in a stream's lists with their peer ids. */
+/** Replaces the names of keys among a stream's admins with their peer ids. */
 async function withPeerIds (settings: StreamSettings, context: KeyContext): Promise<StreamSettings> {
-  const { writers, readers, admins } = settings
+  const { admins } = settings
 
-  return onlyGiven({
-    ...settings,
-    writers: writers && await resolveKeys(writers, context),
-    readers: readers && await resolveKeys(readers, context),
-    admins: admins && await resolveKeys(admins, context)
-  })
+  return onlyGiven({ ...settings, admins: admins && await resolveKeys(admins, context) })
 }
 
 /** Refuses a name that is invalid, or that could be mistaken for the id of a stream. */

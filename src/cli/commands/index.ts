@@ -1,48 +1,28 @@
 import type { Definition } from '../command.js'
 
-/** What `catenary --help` prints. It has to fit on a screen, so related commands share a line. */
+/** The program's help. It fits on a screen of 24 lines and 80 columns. */
 export const OVERVIEW = `Usage: catenary <command> [options]
 
 Start here, with the first command in a terminal of its own:
   catenary testnet                       run a cluster on this machine
   catenary stream create orders          create a stream (Kafka: a topic)
-  echo hello | catenary append orders    write to it; catenary read orders prints it
+  echo hello | catenary append orders    write a record
+  catenary read orders                   print the records
+  catenary prove orders 0 > proof.json   prove the first record
+  catenary verify-proof proof.json       verify that proof without a cluster
+  catenary status                        show the nodes
 
-Write and read:
-  stream                   create, list, alter, trim, erase, remove and verify streams
-  append                   append lines from files or standard input
-  read, follow, fetch      print blocks up to the end, as they arrive, or by token
-  table                    get, put and watch the latest value of each key
-  kafka                    log Kafka clients in, set defaults for topics, and check a move
+All commands:
+  write and read:   stream, append, read, follow, fetch, table, kafka
+  process:          consume, group, pipe, pipeline, transaction
+  prove:            prove, verify-proof, publish
+  protect:          backup, restore, archive, scrub
+  run a cluster:    testnet, cluster, node, status, top, console, bench
+  permissions:      key, credential, user, grant, revoke, access
+  set up:           context, completion
 
-Process:
-  consume, group           share blocks among the members of a group, and manage groups
-  pipe, pipeline           transform a stream exactly once, and manage pipelines
-  transaction              list and abort unfinished transactions
-
-Prove and protect:
-  prove, verify-proof      create the proof of a block, and verify it without a cluster
-  publish                  publish a stream as a transparency log
-  backup, restore          back up a cluster, and restore its streams
-  archive                  move sealed segments to an object store
-
-Run a cluster:
-  testnet, cluster, node   run one on this machine, create one, and run or manage its nodes
-  status, top, console     show its nodes, its busiest streams, or all of it in a browser
-  bench, scrub             measure its speed, and verify its disks
-
-Permissions and setup:
-  key, credential, user    create identities, temporary credentials, and users of Kafka clients
-  grant, revoke, access    change and show permissions
-  context, completion      save a cluster's address and key, and complete commands in a shell
-
-Common options:
-  --peer <address>         a node of the cluster [default: CATENARY_PEERS, the context, or ./testnet]
-  --key <file>             your private key [default: CATENARY_KEY, or that of the context or testnet]
-  --json                   print each result as a line of JSON
-  -v, --version            show the versions of Catenary, Node.js and the protocols
-  -h, --help               after a command: show all its options, and examples
-
+catenary <command> --help describes a command, with its options and examples.
+Common options: --peer <address>, --key <file>, --json, --version.
 Exit codes: 0 success, 1 failure, 2 invalid usage.
 `
 

@@ -20,10 +20,13 @@ export const command = defineCommand('user', 'manage the named users of Kafka cl
       options: cli =>
         cli
           .positional('name', name)
-          .option(
-            'iterations',
-            numberOption({ min: ITERATIONS_MIN, max: ITERATIONS_MAX, whole: true }, "iterations of the password's hash")
-          )
+          .option('iterations', {
+            ...numberOption(
+              { min: ITERATIONS_MIN, max: ITERATIONS_MAX, whole: true },
+              "iterations of the password's hash"
+            ),
+            isAdvanced: true
+          })
           .option('producer-byte-rate', rate('write'))
           .option('consumer-byte-rate', rate('read'))
           .example('$0 user set billing', 'ask for the password')

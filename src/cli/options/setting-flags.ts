@@ -26,12 +26,13 @@ const COMPACT_FLAGS = {
 /** Adds the flags of the settings that a command can set. `settingsIn` reads their values. */
 export function withSettings<T> (cli: Syntax<T>, command: 'create' | 'alter'): Syntax<T> {
   for (const setting of DECLARED_SETTINGS) {
-    const { flag, help = '', takes, isFixed } = setting
+    const { flag, help = '', takes, isFixed, isAdvanced } = setting
     if (flag == null || (isFixed && command === 'alter')) {
       continue
     }
     const option = optionOf(takes, isFixed ? `${help}; it never changes` : help)
-    cli.option(flag, { ...option, defaultDescription: command === 'create' ? describeDefault(setting) : undefined })
+    const defaultDescription = command === 'create' ? describeDefault(setting) : undefined
+    cli.option(flag, { ...option, defaultDescription, isAdvanced })
     if (takes.kind === 'compact') {
       cli.options(COMPACT_FLAGS)
     }

@@ -121,6 +121,10 @@ export function commandsFor (program: KnownCommand, words: readonly string[]): s
 
 /** Options that one might expect, by their commands, each with the reason why the command doesn't need it. */
 const NEEDLESS_OPTIONS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
+  'catenary stream create': {
+    '--writers': 'catenary grant gives a key the permission append',
+    '--readers': 'catenary grant gives a key the permission read'
+  },
   'catenary stream erase': {
     '--derived': 'the nodes always erase the results of pipelines and the dead letters too',
     '--backup': 'each backup erases the data in its next run, and the erasure waits for that'

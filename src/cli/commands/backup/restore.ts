@@ -226,12 +226,15 @@ function describePlan (plan: RestorePlan, archive: string | undefined): string[]
 }
 
 function describeFormerLists ({ name, writers, readers, admins }: FormerLists): string[] {
-  const flags = Object.entries({ writers, readers, admins }).filter(([, peers]) => peers.length > 0)
-    .map(([flag, peers]) => `--${flag} '${peers.join()}'`)
+  const commands = [
+    ...admins.length === 0 ? [] : [`  catenary stream alter ${name} --admins '${admins.join("' --admins '")}'`],
+    ...writers.map(peer => `  catenary grant '${peer}' append ${name}`),
+    ...readers.map(peer => `  catenary grant '${peer}' read ${name}`)
+  ]
 
-  return flags.length === 0 ? [] : [
+  return commands.length === 0 ? [] : [
     `${name} returns without its permissions. Review those that it had in the run, and then set them with:`,
-    `  catenary stream alter ${name} ${flags.join(' ')}`
+    ...commands
   ]
 }
 

@@ -1,6 +1,6 @@
 /**
- * The form of a bucket's pairs in a file: for each pair, its hash in 7 bytes, and the distance from the previous ordinal
- * as a varint. Most pairs take 8 or 9 bytes. Zeros fill the last word.
+ * The form of a bucket's pairs in a file: for each pair, its hash in 7 bytes, and the distance from the previous
+ * ordinal as a varint. Most pairs take 8 or 9 bytes. Zeros fill the last word.
  */
 import { invariant } from '../../base/errors.js'
 import { PAIR_WORDS } from './key-pairs.js'

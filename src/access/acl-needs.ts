@@ -77,7 +77,6 @@ const KAFKA_NEEDS: Readonly<Record<KafkaRight, KafkaNeed>> = {
     grantedAs: ['manage']
   },
   removeRecords: { words: 'delete records of', allowedBy: topic('DELETE'), grantedAs: ['manage'], sameAs: 'trim' },
-  lockOwn: { words: 'lock', deniedBy: topic('ALTER', 'ALTER_CONFIGS'), grantedAs: ['manage'] },
   reassign: {
     words: 'reassign',
     allowedBy: cluster('ALTER'),

@@ -61,8 +61,6 @@ export type KafkaRight =
   | 'remove'
   /** delete a topic's oldest records */
   | 'removeRecords'
-  /** lock a stream without admins that an anonymous HTTP client has created */
-  | 'lockOwn'
   | 'reassign'
   /** see a topic in the lists of a node's replicas, and of the moves in progress */
   | 'locate'

@@ -18,6 +18,8 @@ import { runCommand } from '../cluster/run-command.js'
 import { MemoryStore } from '../features/archive/memory-store.js'
 import { brokersAt, TransactionalClient } from '../features/kafka/transactional-client.js'
 import { erasedInCluster } from '../cluster/erasure-reports.js'
+import { KnownKey } from '../../src/features/http-api/keys/known-key.js'
+import { heldObjects } from '../cluster/held-memory.js'
 import type { Client, Group, Stream } from '../../src/api/surface.js'
 
 const MARKER = 'ada@example.org'
@@ -182,6 +184,15 @@ describe('erasing a record', () => {
         liveReader = await fetch(`http://127.0.0.1:${httpPorts[0]}/v1/records/chat?offset=now&live=sse`)
       },
       read: async () => await (await fetch(`http://127.0.0.1:${httpPorts[0]}/v1/records/chat`)).text()
+    },
+    "the HTTP API's states of keys": {
+      copy: async () => {
+        await client.createStream('answers', { keyIndex: true, ...SMALL })
+        const url = `http://127.0.0.1:${httpPorts[0]}/v1/stream/answers/ada`
+        await fetch(url, { method: 'PUT' })
+        await fetch(url, { method: 'POST', headers: { 'stream-closed': 'true', 'stream-seq': MARKER } })
+      },
+      read: async () => (await heldObjects(KnownKey)).map(({ state }) => state?.seq).join()
     },
     'repair and quarantine': {
       copy: async () => {
@@ -373,16 +384,18 @@ describe('erasing a record', () => {
     await catenary('stream erase orders --record-key ada --now --no-tombstone')
     await catenary('stream erase parcels --record-key ada --now --no-tombstone')
     await catenary('stream erase users --record-key ada --now')
+    await catenary('stream erase answers --record-key ada --now')
     await catenary('stream erase hooks --record-key ada --now')
     await catenary('stream erase notes --record-key ada --now')
     await catenary('stream erase letters --record-key ada --now')
     await catenary('stream erase trail --record-key ada --now --no-tombstone')
     await Promise.all(
-      ['orders', 'chat', 'parcels', 'users', 'hooks', 'notes', 'letters', 'trail', 'invoices', 'orders.dead'].map(
-        async name => {
-          await erasedInCluster(await client.openStream(name))
-        }
-      )
+      ['orders', 'chat', 'answers', 'parcels', 'users', 'hooks', 'notes', 'letters', 'trail', 'invoices', 'orders.dead']
+        .map(
+          async name => {
+            await erasedInCluster(await client.openStream(name))
+          }
+        )
     )
     // a backup and a search of files would fill the buffers again, because they run in the nodes' process here
     const { 'reused buffers': buffers, ...others } = COPIERS

@@ -5,20 +5,21 @@ import { verifyProofFile } from '../../src/chain/index.js'
 import { StreamBlock } from '../../src/client/read/block.js'
 import { backup, restore } from '../../src/features/backup/index.js'
 import { PageReader } from '../../src/features/http-api/read/page-reader.js'
-import { HEARTBEAT_MS, LONG_POLL_MS } from '../../src/features/http-api/read/read-response.js'
+import { HEARTBEAT_MS, LONG_POLL_MS, ReadResponse } from '../../src/features/http-api/read/read-response.js'
 import { WAIT_MS } from '../../src/features/http-api/runtime.js'
 import { HTTP_STRANGERS_MAX, IDLE_MS, PIPELINED_MAX } from '../../src/features/http-api/server/connections.js'
 import { BODY_MS } from '../../src/features/http-api/server/request-body.js'
 import { RESERVED_BYTES_PER_PEER } from '../../src/features/logins/server/request-memory.js'
 import { signerOf } from '../../src/transport/keys.js'
 import { verifySignature } from '../../src/transport/signatures.js'
-import { eventually } from '../cluster/eventually.js'
+import { eventually, failureOf } from '../cluster/eventually.js'
 import { heldObjects } from '../cluster/held-memory.js'
 import { mountStore } from '../cluster/memory-directory.js'
 import { VirtualCluster } from '../cluster/virtual-cluster.js'
 import { basic, envelopesIn, HttpClient, nextData, problemIn, succeeded } from '../features/http-api/http-client.js'
 import type { Socket } from 'node:net'
 import type { Client, GrantOptions, Stream, StreamSettings } from '../../src/api/surface.js'
+import type { Delivery } from '../../src/features/http-api/read/page.js'
 
 const SMALL = { segmentBytes: 64 * 1024 }
 
@@ -78,6 +79,29 @@ describe('reads over HTTP', () => {
       expect(await textOf(path + query)).to.equal('[2]')
     })
   }
+
+  it('are cut off if a compaction replaces a key that they have yet to send', async () => {
+    const [stream, path] = await create({ compact: true })
+    for (let count = 0; count < 12; count++) {
+      await stream.append({ key: `${count}`, value: `${count}`.padEnd(100_000) })
+    }
+    const [user] = await userWith({ rights: ['read'], streams: stream.name })
+    const original = Object.getOwnPropertyDescriptors(ReadResponse.prototype)
+    ReadResponse.prototype.sendAll = async function (this: ReadResponse, deliveries, last) {
+      Object.defineProperties(ReadResponse.prototype, original)
+      const compactingMeanwhile = async function* (): AsyncGenerator<Delivery> {
+        for await (const delivery of deliveries) {
+          yield delivery
+          await stream.append({ key: '11', value: '"new"' })
+          await stream.compact()
+        }
+      }
+      await this.sendAll(compactingMeanwhile(), last)
+    }
+
+    expect(await failureOf(user.get(path))).to.have.property('code', 'ECONNRESET')
+    expect(JSON.parse(await textOf(path))).to.have.length(12)
+  })
 
   it('show a tombstone as null, and a value that is not JSON as its whole record', async () => {
     const [stream, path] = await create()
@@ -161,8 +185,8 @@ describe('reads over HTTP', () => {
 
     expect([
       await textOf(`${path}?key=ada`),
-      await textOf(`${path}/${partition}`),
-      await textOf(`${path}/${1 - partition}`)
+      await textOf(`${path}%2F${partition}`),
+      await textOf(`${path}%2F${1 - partition}`)
     ])
       .to.deep.equal(['[1]', '[1]', '[]'])
   })
@@ -370,7 +394,7 @@ describe('reads over HTTP', () => {
     it('end if their stream gets further partitions, unless they have named one partition', async () => {
       const [stream, path] = await create()
       const whole = await http.events(`${path}?offset=-1&live=sse`)
-      const single = await http.events(`${path}/0?offset=-1&live=sse`)
+      const single = await http.events(`${path}%2F0?offset=-1&live=sse`)
       const poll = http.get(`${path}?offset=-1&live=long-poll`)
       await cluster.sleep(500)
       await stream.alter({ partitions: 2 })
@@ -464,13 +488,12 @@ describe('reads over HTTP', () => {
           user.get(`record/${token}`),
           user.get(`proof/${token}`),
           user.post(path, '1'),
-          user.post(path, '1', { 'stream-closed': 'true' }),
           user.send('DELETE', path)
         ].map(async answer => (await answer).status))
       }
 
-      expect(await statusesOf('read')).to.deep.equal([200, 200, 200, 200, 403, 403, 403])
-      expect(await statusesOf('append')).to.deep.equal([200, 403, 403, 403, 204, 403, 403])
+      expect(await statusesOf('read')).to.deep.equal([200, 200, 200, 200, 403, 403])
+      expect(await statusesOf('append')).to.deep.equal([200, 403, 403, 403, 204, 403])
       expect(envelopesIn(await http.get(`records/${stream.name}`))).to.have.length(2)
     })
 
@@ -484,24 +507,15 @@ describe('reads over HTTP', () => {
         .to.equal((await user.post(path, '[1,3]', { 'idempotency-key': 'a' })).text).and.include('422')
     })
 
-    it("don't let a caller that can't read guess them with a false count, or with the id of a part", async () => {
-      const [stream, path] = await create({ ...SMALL, frameBytesMax: 4096 })
+    it("don't let a caller that can't read guess them with a false count", async () => {
+      const [stream, path] = await create()
       const [user] = await userWith({ rights: ['append'], streams: stream.name })
       const statusesOf = async (key: string, bodies: string[]): Promise<number[]> =>
         await Promise.all(bodies.map(async body => (await user.post(path, body, { 'idempotency-key': key })).status))
-      const large = `"${'x'.repeat(3_850)}"`
-      const medium = `"${'x'.repeat(1_000)}"`
       succeeded(await user.post(`${path}?header=catenary-count=2`, '1', { 'idempotency-key': 'a' }))
       await stream.append({ value: '2' })
-      const byCount = await statusesOf('a', ['[1,2]', '[1,3]'])
-      const byPart = []
-      for (const guess of [2, 3]) {
-        succeeded(await user.post(path, `[${large},${large},${medium}]`, { 'idempotency-key': `b${guess}` }))
-        await stream.append({ value: '2' })
-        byPart.push(...await statusesOf(`b${guess}/3`, [`[${medium},${guess},${large}]`]))
-      }
 
-      expect([byCount, byPart]).to.deep.equal([[422, 422], [204, 204]])
+      expect(await statusesOf('a', ['[1,2]', '[1,3]'])).to.deep.equal([422, 422])
     })
 
     it("refuse a repeat with other later records or indexed headers, also if its caller can't read", async () => {
@@ -529,15 +543,6 @@ describe('reads over HTTP', () => {
       const { status, offset, headers } = await user.post(`records/${stream.name}`, list)
 
       expect([status, offset, headers['catenary-repeated']]).to.deep.equal([204, first.offset, 'true'])
-    })
-
-    it('never advise a grant to everyone for a right that needs a name', async () => {
-      const [stream, path] = await create()
-      await operator.access.grant({ subject: '*', rights: ['read'], streams: stream.name })
-      const { status, text } = await HttpClient.of(cluster, 1).post(path, undefined, { 'stream-closed': 'true' })
-      await operator.access.revoke({ subject: '*', streams: stream.name })
-
-      expect([status, JSON.parse(text).detail.split('. ').at(-1)]).to.deep.equal([401, 'Log in'])
     })
 
     it('refuse an unknown host name for a key that only has the grants to everyone', async () => {

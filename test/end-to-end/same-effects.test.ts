@@ -54,7 +54,7 @@ type Way = (target: Target) => Promise<boolean>
 interface Effect {
   readonly deniedBy: { readonly [Type in Resource]?: ReadonlyArray<typeof OPERATIONS_ON[Type][number]> }
   /** what the topic needs besides its record */
-  readonly needs?: 'share group' | 'open transaction'
+  readonly needs?: 'key' | 'share group' | 'open transaction'
   readonly ways: Readonly<Record<string, Way>>
 }
 
@@ -117,6 +117,24 @@ const EFFECTS: Readonly<Record<string, Effect>> = {
       Fetch: kafka('Fetch', 11, topic => ({
         topics: [{ topic, partitions: [{ partition: 0, partitionMaxBytes: 1000 }] }]
       }))
+    }
+  },
+  'read a key': {
+    deniedBy: { topic: ['READ', 'DESCRIBE'] },
+    needs: 'key',
+    ways: {
+      get: native(async ({ stream }) => await stream.table().get('ada')),
+      GET: http('GET', ({ name }) => `stream/${name}/ada`),
+      HEAD: http('HEAD', ({ name }) => `stream/${name}/ada`)
+    }
+  },
+  'change a key': {
+    deniedBy: { topic: ['WRITE', 'DESCRIBE'] },
+    needs: 'key',
+    ways: {
+      PUT: http('PUT', ({ name }) => `stream/${name}/bob`),
+      POST: http('POST', ({ name }) => `stream/${name}/ada`, undefined, { 'stream-closed': 'true' }),
+      DELETE: http('DELETE', ({ name }) => `stream/${name}/ada`)
     }
   },
   'write a record': {
@@ -227,8 +245,7 @@ const EFFECTS: Readonly<Record<string, Effect>> = {
   'lock a stream': {
     deniedBy: { topic: ['ALTER', 'DESCRIBE', 'ALTER_CONFIGS'] },
     ways: {
-      lock: native(async ({ stream }) => await stream.lock()),
-      POST: http('POST', ({ name }) => `stream/${name}`, undefined, { 'stream-closed': 'true' })
+      lock: native(async ({ stream }) => await stream.lock())
     }
   },
   'remove a stream': {
@@ -348,9 +365,11 @@ describe('a DENY for a key', () => {
     for (const [effect, { needs, ways }] of Object.entries(EFFECTS)) {
       for (const [label, way] of Object.entries(ways)) {
         const name = `jobs-${attempts.size}`
-        const created = await site.operator.createStream(name, { content: 'records' })
+        const created = await site.operator.createStream(name, { keyIndex: needs === 'key' })
         const { token } = await created.append({ value: 'first' })
-        if (needs === 'share group') {
+        if (needs === 'key') {
+          succeeded(await http.put(`stream/${name}/ada`))
+        } else if (needs === 'share group') {
           await site.worker.createShareGroup(name, name)
         } else if (needs === 'open transaction') {
           await openTransaction(name)

@@ -179,16 +179,20 @@ export const OF_CLUSTER: Readonly<Record<string, (client: Client, running: Runni
 
   async 'HTTP writers' (_, { httpPorts }) {
     const repeats = []
-    for (const given of HTTP_WRITERS) {
-      const { status, headers } = await adminAt(httpPorts[0]!).post('stream/notes', 'note', given)
+    for (const [path, given] of Object.entries(HTTP_WRITERS)) {
+      const { status, headers } = await adminAt(httpPorts[0]!).post(path, 'note', given)
       repeats.push({ status, repeated: headers['catenary-repeated'], token: headers['catenary-token'] })
     }
     return repeats
   },
 
   async 'HTTP records' (_, { httpPorts }) {
-    const { text, offset, headers } = await adminAt(httpPorts[0]!).get('stream/notes')
-    return { text, offset, type: headers['content-type'] }
+    const reads = []
+    for (const path of Object.keys(HTTP_WRITERS)) {
+      const { text, offset, headers } = await adminAt(httpPorts[0]!).get(path)
+      reads.push({ text, offset, type: headers['content-type'], closed: headers['stream-closed'] })
+    }
+    return reads
   },
 
   async 'Kafka quotas and configs of groups' (_, { kafkaPorts }) {

@@ -12,11 +12,12 @@ import type { RawClient } from '../features/kafka/raw-client.js'
 const SMALL = { content: 'records', segmentBytes: 64 * 1024 } as const
 export const SHARE_GROUP = 'workers'
 const TEXT = { 'content-type': 'text/plain' }
-/** the headers of the last request of each HTTP writer */
-export const HTTP_WRITERS: readonly RequestHeaders[] = [
-  { ...TEXT, 'idempotency-key': 'note-1' },
-  { ...TEXT, 'producer-id': 'notes', 'producer-epoch': 1, 'producer-seq': 0 }
-]
+/** the path and the headers of the last request of each HTTP writer */
+export const HTTP_WRITERS: Readonly<Record<string, RequestHeaders>> = {
+  'stream/notes': { ...TEXT, 'idempotency-key': 'note-1' },
+  'stream/chats/ada': { ...TEXT, 'producer-id': 'notes', 'producer-epoch': 1, 'producer-seq': 0, 'stream-seq': 'a' },
+  'stream/chats/bob': { ...TEXT, 'idempotency-key': 'note-1', 'stream-closed': 'true' }
+}
 
 /** Returns an HTTP client that logs in as the user `admin`. */
 export function adminAt (port: number): HttpClient {
@@ -88,8 +89,11 @@ export const FEATURES: Readonly<Record<string, (operator: Operator) => Promise<u
 
   async 'a media type, and writers over HTTP' ({ client, http }) {
     await client.createStream('notes', { ...SMALL, mediaType: 'text/plain' })
-    for (const headers of HTTP_WRITERS) {
-      succeeded(await http.post('stream/notes', 'note', headers))
+    await client.createStream('chats', { ...SMALL, indexedHeaders: ['catenary-producer'] })
+    succeeded(await http.put('stream/chats/ada', undefined, { ...TEXT, 'stream-expires-at': '2200-01-01T00:00:00Z' }))
+    succeeded(await http.put('stream/chats/bob', 'first ', TEXT))
+    for (const [path, headers] of Object.entries(HTTP_WRITERS)) {
+      succeeded(await http.post(path, 'note', headers))
     }
   }
 }

@@ -8,7 +8,7 @@ import { failureOf } from '../cluster/eventually.js'
 import { collect } from '../cluster/keyed-records.js'
 import { envelopesIn } from '../features/http-api/http-client.js'
 import { valuesByKey } from './model.js'
-import { CUSTOMERS, KEYS, ZONES } from './operations.js'
+import { CHAT_PREFIX, CUSTOMERS, KEYS, ZONES } from './operations.js'
 import type { Client, Stream, StreamBlock } from '../../src/api/surface.js'
 import type { HttpClient } from '../features/http-api/http-client.js'
 import type { KafkaClient } from './kafka-client.js'
@@ -119,7 +119,7 @@ export const READINGS: Readonly<Record<string, (reading: Reading) => Promise<voi
       let offset = '-1'
       for (let turn = 0, isUpToDate = false; !isUpToDate; turn++) {
         const answer = await http[turn % http.length]!.get(
-          `records/${stream.name}/${partition}?limit=${limit}&offset=${offset}`
+          `records/${stream.name}%2F${partition}?limit=${limit}&offset=${offset}`
         )
         for (const { key, value = '', height, token } of envelopesIn(answer)) {
           read.push({ key: key!, value: value.trimEnd(), partition, height, token })
@@ -128,7 +128,18 @@ export const READINGS: Readonly<Record<string, (reading: Reading) => Promise<voi
         isUpToDate = answer.headers['stream-up-to-date'] === 'true'
       }
       expect(read).to.deep.equal(inPartition(model, partition))
-      expect(envelopesIn(await http[0]!.get(`records/${stream.name}/${partition}?offset=${offset}`))).to.deep.equal([])
+      expect(envelopesIn(await http[0]!.get(`records/${stream.name}%2F${partition}?offset=${offset}`))).to.deep.equal(
+        []
+      )
+    }
+  },
+
+  async 'reads of keys at their own paths' ({ model, stream, http }) {
+    for (const number of model.shape.hasIndexedHeaders ? [0, 1] : []) {
+      const key = `${CHAT_PREFIX}${number}`
+      const answer = await http[number % http.length]!.get(`records/${stream.name}/${key}`)
+      const tokens = answer.status === 404 ? [] : envelopesIn(answer).map(({ token }) => token)
+      expect(tokens).to.deep.equal(model.live.filter(seen => seen.key === key).map(({ token }) => token))
     }
   },
 

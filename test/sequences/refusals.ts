@@ -11,7 +11,7 @@ export interface Refusal {
   readonly error: RegExp
 }
 
-const TABLE_OPERATIONS = ['put', 'delete', 'transfer', 'compact', 'age', 'decide', 'eraseWhere'] as const
+const TABLE_OPERATIONS = ['put', 'delete', 'transfer', 'compact', 'age', 'decide', 'eraseWhere', 'chat'] as const
 
 export const REFUSALS: readonly Refusal[] = [
   {
@@ -28,7 +28,7 @@ export const REFUSALS: readonly Refusal[] = [
   },
   {
     label: 'locked',
-    of: ['post'],
+    of: ['post', 'chat'],
     when: ({ isLocked }) => isLocked,
     error: /HTTP status 409: .*StreamLockedError/
   },
@@ -58,7 +58,7 @@ export const REFUSALS: readonly Refusal[] = [
   },
   {
     label: 'replaced',
-    of: ['compact', 'age', 'decide', 'eraseWhere'],
+    of: ['compact', 'age', 'decide', 'eraseWhere', 'chat'],
     when: ({ isCompacted, hasIndexedHeaders }) => isCompacted || hasIndexedHeaders,
     error: /can't have both indexedHeaders and compact.*Turn one of them off/
   },

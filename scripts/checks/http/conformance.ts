@@ -1,6 +1,6 @@
 /**
  * Runs the protocol's own suite against three nodes. Exactly the tests in `refused-tests.txt` must fail. Each of them
- * sends a header that Catenary refuses.
+ * tests forks. The suite appends `/v1/stream/NAME` to its base, so all of that becomes a key of the stream `suite`.
  */
 import { deepStrictEqual } from 'node:assert'
 import { spawn } from 'node:child_process'
@@ -29,10 +29,11 @@ export async function checkConformance (folder: string): Promise<void> {
   const settings = (): string[] => ['--http-api-origin', ORIGIN]
   const testnet = await startTestnet({ nodes: 3, data: join(folder, 'cluster'), httpApi: true, settings })
   try {
+    const baseUrl = `${testnet.httpServers[0]}/v1/stream/suite`
     await symlink(modules, join(folder, 'node_modules'))
     await writeFile(
       join(folder, 'suite.test.mjs'),
-      `import { runConformanceTests } from '${SUITE}'\nrunConformanceTests({ baseUrl: '${testnet.httpServers[0]}' })\n`
+      `import { runConformanceTests } from '${SUITE}'\nrunConformanceTests({ baseUrl: '${baseUrl}' })\n`
     )
     const options = ['--reporter=json', '--outputFile=report.json', `--testTimeout=${TEST_TIMEOUT_MS}`]
     const vitest = spawn(process.execPath, [join(modules, 'vitest/vitest.mjs'), 'run', ...options], {

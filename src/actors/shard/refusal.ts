@@ -10,7 +10,6 @@ import {
   ProducerForgottenError,
   SegmentSealedError,
   SequenceGapError,
-  SequenceTakenError,
   TailMismatchError,
   TooLargeError
 } from '../../base/errors.js'
@@ -48,8 +47,6 @@ export function refusalError (refusal: Refusal, shard: RefusingShard, request?: 
       )
     case 'forgotten':
       return new ProducerForgottenError(request == null ? '' : toHex(request.frame.producer))
-    case 'fenced':
-      return new SequenceTakenError(refusal.sequence, refusal.height)
     case 'partitions':
       return (request?.partitions ?? 0) > refusal.partitions
         ? new BusyError(`${shard.descriptor.settings.name} is not sealed with its new number of partitions yet`)

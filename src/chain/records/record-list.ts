@@ -7,36 +7,23 @@ import { sha256 } from '../platform/sha256.js'
 import { SIGNATURE_HEADER } from './record-signature.js'
 import { decodeRecord, encodedHeadersOf, encodeRecord, hasHeader } from './records.js'
 
-/**
- * The header with the number of records of a list that has an id. If an HTTP request was cut into several batches, a
- * slash and the number of the batch's own records follow.
- */
+/** the header with the number of records of a list that has an id */
 export const COUNT_HEADER = 'catenary-count'
-const COUNT = /^([1-9]\d{0,8})(?:\/([1-9]\d{0,8}))?$/
+const COUNT = /^[1-9]\d{0,8}$/
 /** These headers are never compared as content, even if a stream indexes them. Each has a rule of its own. */
 const UNCOMPARED_HEADERS = [COUNT_HEADER, SIGNATURE_HEADER]
 /** the size of the hash by which a record is compared with its repeat */
 export const CONTENT_HASH_BYTES = 16
 
-/** The numbers of records that a record with an id stands for, including itself. */
-export interface ListCount {
-  /** the records of the whole list or request */
-  readonly total: number
-  /** the records that were written in one batch with this record */
-  readonly inBatch: number
-}
-
-const SINGLE: ListCount = { total: 1, inBatch: 1 }
-
-/** Returns what an encoded record's count states. Without a valid count, a record only stands for itself. */
-export function listCountOf (record: Uint8Array): ListCount {
+/** Returns how many records an encoded record stands for. Without a valid count, it only stands for itself. */
+export function listCountOf (record: Uint8Array): number {
   if (!hasHeader(record, COUNT_HEADER)) {
-    return SINGLE
+    return 1
   }
   const { value = new Uint8Array() } = decodeRecord(record).headers.findLast(({ name }) => name === COUNT_HEADER)!
-  const [, total, inBatch = total] = COUNT.exec(toText(value)) ?? []
+  const text = toText(value)
 
-  return total == null ? SINGLE : { total: Number(total), inBatch: Number(inBatch) }
+  return COUNT.test(text) ? Number(text) : 1
 }
 
 /**

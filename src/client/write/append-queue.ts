@@ -109,7 +109,6 @@ export interface QueuedAppend {
   readonly expectTail?: Uint8Array | 'empty'
   readonly expectKey?: AppendRequest['expectKey']
   readonly ifNone?: AppendRequest['ifNone']
-  readonly fence?: AppendRequest['fence']
   /**
    * true if the frame must not be split. The caller sends no other frame before this one is answered, so a refusal of
    * the frame's content doesn't end the queue
@@ -466,7 +465,6 @@ export class AppendQueue {
       expectTail,
       expectKey,
       ifNone: entry.ifNone,
-      fence: entry.fence,
       hasIds: entry.hasIds,
       proof,
       traceparent,

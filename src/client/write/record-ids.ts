@@ -70,7 +70,7 @@ export function withId (data: Uint8Array, id: string): Uint8Array {
  * @throws {InvalidArgumentError} if the count would break the record's signature
  */
 export function withListCount (data: Uint8Array, length: number, willSign: boolean): Uint8Array {
-  if (listCountOf(data).inBatch === length) {
+  if (listCountOf(data) === length) {
     return data
   }
   if (!willSign && signatureOfRecord(data) != null) {

@@ -31,7 +31,7 @@ export interface WrittenPartition {
   readonly frameBytesMax: number
 }
 
-type NumberedFrame = Pick<QueuedAppend, 'frame' | 'follows' | 'fence' | 'sign'>
+type NumberedFrame = Pick<QueuedAppend, 'frame' | 'follows' | 'sign'>
 
 export interface Producer {
   /** the producer's name, as in `AppendRequest`. `producer` is the id that is derived from the name */
@@ -217,7 +217,8 @@ export async function lastSequenceOf (
   signal?: AbortSignal
 ): Promise<Sequence> {
   try {
-    await sendFrame(target, producer, probeFrame(producer.producer, target.context.options.clock), signal)
+    const { frame, follows } = probeFrame(producer.producer, target.context.options.clock)
+    await appendFrame(target, producer, frame, follows, signal)
     return PROBE_SEQUENCE
   } catch (err) {
     if (err instanceof SequenceGapError) {
@@ -238,21 +239,10 @@ export async function appendFrame (
   follows: Sequence,
   signal?: AbortSignal
 ): Promise<Height> {
-  const [first] = await sendFrame(target, producer, { frame, follows }, signal)
-
-  return first!.height
-}
-
-/** Appends a single frame, and returns its position, which has several parts only for a repeat. */
-export async function sendFrame (
-  target: WrittenPartition,
-  producer: Omit<Producer, 'producer'>,
-  append: NumberedFrame,
-  signal?: AbortSignal
-): Promise<readonly AckedFrame[]> {
   const queue = queueOf(target, producer, () => {})
   try {
-    return await unlessAborted(push(queue, append), signal)
+    const [first] = await unlessAborted(push(queue, { frame, follows }), signal)
+    return first!.height
   } finally {
     queue.close()
   }

@@ -14,6 +14,8 @@ export interface Call {
   readonly lane: Lane
   /** the stream's name or the token, from the path */
   readonly name: string
+  /** what follows the stream's name in the path; undefined if the request is for the whole stream */
+  readonly key: string | undefined
   readonly query: URLSearchParams
   /** true for `/v1/records/`, whose bodies have whole records instead of only their values */
   readonly hasEnvelopes: boolean

@@ -10,6 +10,8 @@ import { parseHttpAddress } from '../../observe/http-address.js'
 import { Lane } from '../../protocols/wire/admission.js'
 import { Acceptor } from '../logins/server/acceptor.js'
 import { RequestMemory } from '../logins/server/request-memory.js'
+import { KeyReads } from './keys/key-reads.js'
+import { KeyWrites } from './keys/key-writes.js'
 import { problemOf } from './problem.js'
 import { PartitionFollowers } from './read/follower.js'
 import { OpenReads } from './read/open-reads.js'
@@ -23,6 +25,7 @@ import { HttpConnections, IDLE_MS } from './server/connections.js'
 import { Reply } from './server/reply.js'
 import { discardBody } from './server/request-body.js'
 import { Streams } from './streams.js'
+import { Intake } from './write/intake.js'
 import { HttpWrites } from './write/stream-writes.js'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { StreamId } from '../../chain/index.js'
@@ -43,6 +46,8 @@ const LAST_WRITES_MS = 5_000
 const PREFLIGHT_SECONDS = 600
 /** the status under which a request is counted if its client has left before the response, as in nginx */
 const CLIENT_LEFT = 499
+/** the parts of `/v1/ROUTE/NAME`, including the empty one before the first slash */
+const PATH_PARTS_LOGGED = 4
 /** Clients close an idle connection a little before the node would, so that no request gets lost in between. */
 const KEEP_ALIVE = { 'keep-alive': `timeout=${IDLE_MS / 1000 - 5}` }
 
@@ -71,6 +76,7 @@ export class HttpGateway {
   readonly #openReads: OpenReads
   readonly #followers: PartitionFollowers
   readonly #handlers: Handlers
+  readonly #keyHandlers: Handlers['stream']
   readonly #refusals: RejectionLog
   readonly #requests = new Map<string, { readonly labels: { method: string, status: string }, value: number }>()
 
@@ -89,8 +95,11 @@ export class HttpGateway {
     this.#followers = new PartitionFollowers(runtime)
     const memory = new RequestMemory(MEMORY_BYTES, cells)
     const readParts = { streams, openReads: this.#openReads, followers: this.#followers, memory }
-    const writes = new HttpWrites(runtime, streams, new RequestMemory(MEMORY_BYTES, cells))
-    this.#handlers = handlersOf(new HttpReads(runtime, readParts), new TokenReads(runtime, readParts), writes)
+    const intake = new Intake(runtime, streams, new RequestMemory(MEMORY_BYTES, cells))
+    const keyWrites = new KeyWrites(runtime, streams, intake)
+    const whole = streamHandlersOf(new HttpReads(runtime, readParts), new HttpWrites(runtime, streams, intake))
+    this.#handlers = handlersOf(whole, new TokenReads(runtime, readParts))
+    this.#keyHandlers = streamHandlersOf(new KeyReads(runtime, readParts, keyWrites), keyWrites)
     this.#acceptor = createAcceptor({
       ...authenticator.tlsFor(this.name),
       listener: parseHttpAddress(options.httpApi),
@@ -105,7 +114,7 @@ export class HttpGateway {
         this.#connections.enqueue(request.socket, async connection => await this.#answer(connection, response))
       })
     }
-    this.#registerMetrics(writes)
+    this.#registerMetrics(intake)
   }
 
   /** the partitions of which a response may still hold erased records */
@@ -178,7 +187,7 @@ export class HttpGateway {
     if (cors != null) {
       reply.addHeaders(cors)
     }
-    const { route, name, query } = routeOf(request.url!)
+    const { route, name, key, query } = routeOf(request.url!)
     if (request.method === 'OPTIONS') {
       await answerPreflight(route, reply)
       return
@@ -190,7 +199,7 @@ export class HttpGateway {
     if (access.may(caller, 'describe')) {
       this.#connections.assign(connection, caller.client)
     }
-    const handlers: Partial<Handlers['stream']> = this.#handlers[route]
+    const handlers: Partial<Handlers['stream']> = key == null ? this.#handlers[route] : this.#keyHandlers
     const handle = handlers[checkMethod(route, request.method)]!
     await handle({
       request,
@@ -198,6 +207,7 @@ export class HttpGateway {
       caller,
       lane: new Lane(caller.client),
       name,
+      key,
       query,
       hasEnvelopes: route === 'records'
     })
@@ -219,8 +229,9 @@ export class HttpGateway {
     }
     const { status, headers, body } = problemOf(err)
     if (status === 500) {
-      // The query is left out, because it may have a person's key.
-      this.#runtime.log.error('could not answer %s %s: %e', request.method, request.url!.split('?')[0], err)
+      // The key and the query are left out, because they may name a person.
+      const path = request.url!.split('?')[0]!.split('/', PATH_PARTS_LOGGED).join('/')
+      this.#runtime.log.error('could not answer %s %s: %e', request.method, path, err)
     } else if ([401, 403, 421].includes(status)) {
       this.#refusals.count(
         'requests of HTTP clients that were refused',
@@ -242,7 +253,7 @@ export class HttpGateway {
     this.#requests.set(key, entry)
   }
 
-  #registerMetrics (writes: HttpWrites): void {
+  #registerMetrics (intake: Intake): void {
     const { meter } = this.#runtime
     meter.gauge('catenary_http_connections', 'Connections of HTTP clients', () => this.#connections.size)
     meter.gauge(
@@ -259,21 +270,24 @@ export class HttpGateway {
     meter.total(
       'catenary_http_records_total',
       'Records that HTTP clients have written or read',
-      () => new Map([['written', writes.records], ['read', this.#openReads.records]]),
+      () => new Map([['written', intake.records], ['read', this.#openReads.records]]),
       'direction'
     )
   }
 }
 
-function handlersOf (reads: HttpReads, tokens: TokenReads, writes: HttpWrites): Handlers {
-  const description = Buffer.from(JSON.stringify(openApi))
-  const stream: Handlers['stream'] = {
+function streamHandlersOf (reads: HttpReads | KeyReads, writes: HttpWrites | KeyWrites): Handlers['stream'] {
+  return {
     GET: async call => await reads.get(call),
     HEAD: async call => await reads.head(call),
     POST: async call => await writes.post(call),
     PUT: async call => await writes.put(call),
     DELETE: async call => await writes.delete(call)
   }
+}
+
+function handlersOf (stream: Handlers['stream'], tokens: TokenReads): Handlers {
+  const description = Buffer.from(JSON.stringify(openApi))
 
   return {
     stream,

@@ -2,7 +2,7 @@
 import { InvalidArgumentError } from '../../base/errors.js'
 import { HttpError } from './problem.js'
 
-/** the methods of each route `/v1/ROUTE/NAME` */
+/** the methods of each route `/v1/ROUTE/NAME`. After the name of a stream, a path may have a slash and a key */
 export const ROUTES = {
   stream: ['GET', 'HEAD', 'POST', 'PUT', 'DELETE'],
   records: ['GET', 'HEAD', 'POST', 'PUT', 'DELETE'],
@@ -22,10 +22,13 @@ export const REQUEST_HEADERS = [
   'producer-epoch',
   'producer-id',
   'producer-seq',
-  'stream-closed'
+  'stream-closed',
+  'stream-expires-at',
+  'stream-seq',
+  'stream-ttl'
 ]
 
-const PATH = /^\/v1\/(?:(openapi\.json)|(stream|records|record|proof)\/(.+))$/
+const PATH = /^\/v1\/(?:(openapi\.json)|(stream|records)\/([^/]+)(?:\/(.*))?|(record|proof)\/(.+))$/
 
 export type Route = keyof typeof ROUTES
 export type Method<R extends Route = Route> = typeof ROUTES[R][number]
@@ -33,17 +36,19 @@ export type Method<R extends Route = Route> = typeof ROUTES[R][number]
 export interface RoutedUrl {
   readonly route: Route
   readonly name: string
+  readonly key: string | undefined
   readonly query: URLSearchParams
 }
 
 /**
- * Splits the URL of a request. It doesn't resolve `..`, because that may be part of a stream's name.
+ * Splits the URL of a request. It doesn't resolve `..`, because that may be part of a key.
  *
  * @throws {HttpError} for an unknown path; {@link InvalidArgumentError} for an invalid escape
  */
 export function routeOf (url: string): RoutedUrl {
   const at = url.includes('?') ? url.indexOf('?') : url.length
-  const [, document, route = document, name = ''] = PATH.exec(url.slice(0, at)) ?? []
+  const [, document, streamRoute, stream, key, tokenRoute, token] = PATH.exec(url.slice(0, at)) ?? []
+  const route = document ?? streamRoute ?? tokenRoute
   if (route == null) {
     throw new HttpError(
       404,
@@ -53,7 +58,12 @@ export function routeOf (url: string): RoutedUrl {
   const query = url.slice(at + 1)
   try {
     decodeURIComponent(query) // `URLSearchParams` would silently replace what is invalid, and so select another key.
-    return { route: route as Route, name: decodeURIComponent(name), query: new URLSearchParams(query) }
+    return {
+      route: route as Route,
+      name: decodeURIComponent(stream ?? token ?? ''),
+      key: key && decodeURIComponent(key),
+      query: new URLSearchParams(query)
+    }
   } catch (err) {
     throw new InvalidArgumentError('The URL has an escape that is not UTF-8. Write a percent sign as %25', {
       cause: err

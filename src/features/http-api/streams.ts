@@ -6,6 +6,8 @@ import { BusyError, InvalidArgumentError, NotAllowedError, StreamNotFoundError }
 import { lruCache } from '../../base/lru-cache.js'
 import { shown } from '../../base/options.js'
 import { isStreamName, kindOf, partitionName, splitPartitionName, STREAM_NAME_WORDS } from '../../chain/index.js'
+import { partitionOfKey } from '../../chain/records/partitioner.js'
+import { checkPlacedKeys } from '../../protocols/find/service.js'
 import { adminsFor, askedOf } from '../logins/own-streams.js'
 import { HttpError } from './problem.js'
 import type { Asked, Right } from '../../access/rights.js'
@@ -91,24 +93,28 @@ export class Streams {
     return count === 0 ? undefined : { name, id: named.stream, whole, isWhole, partitions: isWhole ? count : 1 }
   }
 
-  /** Returns one partition of a whole stream. */
-  partitionOf ({ whole }: Target, partition: number): StreamId {
-    return this.lookUp(partitionName(whole.name, partition))!.id
+  /** Returns the partition of a target that has a key. @throws {InvalidArgumentError} if any partition may have it */
+  partitionWith (target: Target, key: Uint8Array): StreamId {
+    if (target.partitions === 1) {
+      return target.id
+    }
+    const { id } = this.lookUp(partitionName(target.whole.name, partitionOfKey(key, target.partitions)))!
+    checkPlacedKeys([target.id, id].map(one => ({ settings: this.settingsOf(one) })))
+
+    return id
   }
 
   may (caller: HttpCaller, target: Target, right: Right): boolean {
-    const asked = this.#askedOf(caller, target)
-
-    return this.#runtime.access.may(caller, rightOn(asked, right), asked)
+    return this.#runtime.access.may(caller, right, this.#askedOf(caller, target))
   }
 
-  /** @throws the reason why a caller wouldn't have a right on a stream that it creates */
-  demandOnNew (caller: HttpCaller, name: string, right: 'append' | 'lock'): void {
+  /** @throws the reason why a caller couldn't append to a stream that it creates */
+  demandAppendToNew (caller: HttpCaller, name: string): void {
     const { access } = this.#runtime
     const asked = { name, isOwn: caller.peer === ANONYMOUS }
-    const isAdmin = adminsFor(caller.peer).length > 0 && !access.isDenied(caller, right, asked)
-    if (!isAdmin && !access.may(caller, rightOn(asked, right), asked)) {
-      throw this.refusal(caller, right, asked)
+    const isAdmin = adminsFor(caller.peer).length > 0 && !access.isDenied(caller, 'append', asked)
+    if (!isAdmin && !access.may(caller, 'append', asked)) {
+      throw this.refusal(caller, 'append', asked)
     }
   }
 
@@ -146,7 +152,7 @@ export class Streams {
    *
    * @throws {HttpError} with the command that grants the right
    */
-  async demandOfNode (right: 'append' | 'lock' | 'trim', name: string, stream?: StreamId): Promise<void> {
+  async demandOfNode (right: 'append' | 'trim', name: string, stream?: StreamId): Promise<void> {
     const { access, self } = this.#runtime
     try {
       await access.check(self, right, { name, stream })
@@ -183,6 +189,13 @@ export class Streams {
     }
 
     return head.descriptor.settings
+  }
+
+  /** Returns true if a partition is compacted, or was in the past. */
+  hasCompaction (partition: StreamId): boolean {
+    const descriptor = this.#runtime.heads.of(partition)?.descriptor
+
+    return (descriptor?.compacted ?? descriptor?.settings.compact) != null
   }
 
   async openPartition (id: StreamId): Promise<Partition> {
@@ -227,11 +240,6 @@ export class Streams {
   }
 }
 
-/** Only an admin may lock a stream, and the streams of anonymous clients have none. */
-function rightOn ({ isOwn }: Asked, right: Right): Right {
-  return right === 'lock' && isOwn === true ? 'lockOwn' : right
-}
-
 /** @throws {InvalidArgumentError} unless users' streams can have this name */
 export function checkName (name: string): void {
   if (!isStreamName(name)) {
@@ -246,9 +254,14 @@ export function checkName (name: string): void {
 export function demandOnePartition ({ name, partitions }: Target, what: string, alternative = ''): void {
   if (partitions > 1) {
     throw new InvalidArgumentError(
-      `${what} belongs to one partition, and ${name} has ${partitions}. Use ${name}/0 to ${name}/${
-        partitions - 1
+      `${what} belongs to one partition, and ${name} has ${partitions}. Use ${
+        partitionPaths(name, partitions)
       }${alternative}`
     )
   }
+}
+
+/** Returns the words for the paths of a stream's partitions. A plain slash would begin a key. */
+export function partitionPaths (name: string, partitions: number): string {
+  return `${encodeURIComponent(partitionName(name, 0))} to ${encodeURIComponent(partitionName(name, partitions - 1))}`
 }

@@ -12,7 +12,7 @@ import type {
 } from '../../chain/index.js'
 import type { LastBlock } from '../../chain/log/producers-table.js'
 import type { Ack } from '../../chain/ack.js'
-import type { KeyCondition, ProducerFence, SelectorCondition } from './append.pb.js'
+import type { KeyCondition, SelectorCondition } from './append.pb.js'
 import type { SigningTimes } from '../../chain/records/record-signature.js'
 
 export type { KeyCondition, SelectorCondition }
@@ -56,8 +56,6 @@ export interface AppendRequest {
   readonly expectKey?: readonly KeyCondition[]
   /** conditions that no record from a height on matches a selector */
   readonly ifNone?: readonly SelectorCondition[] | undefined
-  /** the condition that another producer hasn't passed a sequence */
-  readonly fence?: ProducerFence | undefined
   /** the writer relies on the check of ids, and sends all repeats of a record to the same partition */
   readonly hasIds?: boolean | undefined
   /** the hold on the frame's ids, if the frame is a part of a larger batch; only in this process */

@@ -4,7 +4,6 @@ import { join } from 'node:path'
 import { expect } from 'chai'
 import openApi from '../../../docs/reference/openapi.json' with { type: 'json' }
 import { REQUEST_HEADERS, ROUTES } from '../../../src/features/http-api/routes.js'
-import { REFUSED_HEADERS } from '../../../src/features/http-api/write/write-headers.js'
 
 const FEATURE = join(import.meta.dirname, '../../../../src/features/http-api')
 const SOURCE = readdirSync(FEATURE, { recursive: true, encoding: 'utf8' }).filter(file => file.endsWith('.ts'))
@@ -24,8 +23,9 @@ describe('the OpenAPI description', () => {
   it('has every route with its methods, and no other', () => {
     const described = PATHS.map(([path, { parameters: _, ...methods }]) => [path.split('/')[2], Object.keys(methods)])
     const served = Object.entries(ROUTES).map(([route, methods]) => [route, methods.map(one => one.toLowerCase())])
+    const ofKeys = served.filter(([route]) => route === 'stream' || route === 'records')
 
-    expect(described).to.deep.equal(served)
+    expect(described).to.have.deep.members([...served, ...ofKeys])
   })
 
   it('has every parameter of a query', () => {
@@ -40,7 +40,7 @@ describe('the OpenAPI description', () => {
   })
 
   it("has every header of the protocol, and every one of Catenary's, that a response can have", () => {
-    const sent = inSource(/'((?:stream|producer|catenary)-[\w-]+)':/g).filter(name => !(name in REFUSED_HEADERS))
+    const sent = inSource(/'((?:stream|producer|catenary)-[\w-]+)':/g)
     const described = Object.keys(openApi.components.headers).map(name => name.toLowerCase())
 
     expect(described).to.have.members([...sent, 'etag', 'location', 'retry-after', 'www-authenticate'])

@@ -1,6 +1,7 @@
 /** Turns records into the bodies of responses, and into server-sent events. */
 import { concat, decodeRecord } from '../../../chain/index.js'
 import { JSON_TYPE } from '../../../chain/records/media-type.js'
+import { hasOnlyState } from '../keys/key-state.js'
 import { bufferOf, encodeEnvelope } from './envelope.js'
 import { isJson } from './json-parts.js'
 import type { Settings, StreamRecord } from '../../../chain/index.js'
@@ -12,7 +13,7 @@ const JSON_PUNCTUATION = { opening: Buffer.from('['), separator: Buffer.from(','
 const NO_PUNCTUATION = { opening: NOTHING, separator: NOTHING, closing: NOTHING }
 
 /** Returns the media type of a request's bodies. Envelopes are JSON, whatever their values are. */
-export function mediaTypeOf ({ mediaType = JSON_TYPE }: Settings, hasEnvelopes: boolean): string {
+export function mediaTypeOf ({ mediaType = JSON_TYPE }: Pick<Settings, 'mediaType'>, hasEnvelopes: boolean): string {
   return hasEnvelopes ? JSON_TYPE : mediaType
 }
 
@@ -40,7 +41,8 @@ export class BodyFormat {
   /** Returns records with the separators between them, but without the body's opening and closing. */
   encode (blocks: readonly StreamBlock[]): Uint8Array {
     const parts: Uint8Array[] = []
-    for (const block of blocks) {
+    const hidesStates = !this.hasEnvelopes && this.#settings.keyIndex === true
+    for (const block of hidesStates ? blocks.filter(one => !hasOnlyState(one)) : blocks) {
       if (parts.length > 0) {
         parts.push(this.punctuation.separator)
       }

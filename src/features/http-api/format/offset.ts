@@ -1,6 +1,7 @@
 /**
  * The offsets of the protocol, such as `0000000000000042_gftlehxx7q`. An offset has the height after the last record
  * that its reader has got, and the end of the partition's id. Offsets sort as text, as the protocol demands.
+ * The offset of a key, such as `0000000000000042_gftlehxx7q_k7`, also has the height at which the key was created.
  */
 import { InvalidArgumentError } from '../../../base/errors.js'
 import { shown } from '../../../base/options.js'
@@ -9,7 +10,7 @@ import type { Height, StreamId } from '../../../chain/index.js'
 
 const HEIGHT_DIGITS = 16
 const ID_CHARACTERS = 10
-const OFFSET = /^(\d{16})_([a-z\d]{10})(?:_(\d{1,16}))?$/
+const OFFSET = /^(\d{16})_([a-z\d]{10})(?:_(\d{1,16})|_k(\d{1,16}))?$/
 
 export interface Offset {
   readonly height: Height
@@ -18,27 +19,46 @@ export interface Offset {
    * tombstones below it have deleted, so it doesn't miss these tombstones.
    */
   readonly horizon: Height
+  /** for the offset of a key, the height of the key's first record. It tells the key from a deleted one of its name */
+  readonly created?: Height | undefined
 }
 
-export function formatOffset (partition: StreamId, { height, horizon }: Offset): string {
+export function formatOffset (partition: StreamId, { height, horizon, created }: Offset): string {
   const text = `${String(height).padStart(HEIGHT_DIGITS, '0')}_${partition.slice(-ID_CHARACTERS)}`
+  if (created != null) {
+    return `${text}_k${created}`
+  }
 
   return height < horizon ? `${text}_${horizon}` : text
 }
 
-/** @throws {InvalidArgumentError} if the text is no offset; {@link HttpError} if it is one of another partition */
-export function parseOffset (text: string, partition: StreamId): Offset {
-  const [, height, id, horizon = '0'] = OFFSET.exec(text) ?? []
+/** @throws {InvalidArgumentError} if the text is no offset */
+export function checkIsOffset (text: string): void {
+  if (!OFFSET.test(text)) {
+    throw invalidOffset(text)
+  }
+}
+
+/**
+ * @param created - the height at which the key was created, if the offset has to be one of a key
+ * @throws {InvalidArgumentError} if the text is no offset; {@link HttpError} if it is one of another partition or key
+ */
+export function parseOffset (text: string, partition: StreamId, created?: Height): Offset {
+  const [, height, id, horizon = '0', ofKey] = OFFSET.exec(text) ?? []
   const offset = { height: Number(height), horizon: Number(horizon) }
   if (!Number.isSafeInteger(offset.height) || !Number.isSafeInteger(offset.horizon)) {
-    throw new InvalidArgumentError(`${shown(text)} is not an offset. Use the Stream-Next-Offset of an earlier response`)
+    throw invalidOffset(text)
   }
-  if (id !== partition.slice(-ID_CHARACTERS)) {
+  if (id !== partition.slice(-ID_CHARACTERS) || ofKey !== created?.toString()) {
     throw new HttpError(
       410,
-      'The offset belongs to another partition, or to a removed stream of the same name. Begin again with the offset -1'
+      'The offset belongs to another partition or key, or to a deleted one of the same name. Begin again with the offset -1'
     )
   }
 
   return offset
+}
+
+function invalidOffset (text: string): Error {
+  return new InvalidArgumentError(`${shown(text)} is not an offset. Use the Stream-Next-Offset of an earlier response`)
 }

@@ -1,9 +1,12 @@
 /** One read at the end of each partition, which all live readers of that partition share. */
 import { ClosedError } from '../../../base/errors.js'
+import { keyOfRecord } from '../../../chain/index.js'
+import { bufferOf } from '../format/envelope.js'
 import { PAGE_BYTES, weightOf } from './page.js'
 import { findLoss } from '../../../client/read/resumed-read.js'
 import type { Height, StreamId } from '../../../chain/index.js'
 import type { Partition } from '../../../client/partition.js'
+import type { StreamBlock } from '../../../client/read/block.js'
 import type { HttpRuntime } from '../runtime.js'
 import type { Page } from './page.js'
 
@@ -13,14 +16,36 @@ export const RECENT_MS = 2_000
 const RECENT_PAGES_MAX = 256
 /** The node admits about this many small responses in one turn of its event loop. */
 const READERS_PER_TURN = 30
+/** The reader of a key learns this often how far the partition has come without that key, in ms. */
+const PROGRESS_MS = 5_000
 
 type Runtime = Pick<HttpRuntime, 'clock' | 'events' | 'heads'>
 
-interface RecentPage extends Page {
+export interface RecentPage extends Page {
   /** the end of the previous page */
   readonly from: Height
   readonly bytes: number
   readonly readMs: number
+  /** the result of `blocksByKey` */
+  byKey?: ReadonlyMap<string, readonly StreamBlock[]>
+}
+
+/** A reader's place among the readers of a follower. */
+export interface Subscription {
+  /**
+   * Returns the first height from a position on at which the follower may have read a record for the reader. The reader
+   * then has to handle all records from there up to the follower's present end.
+   */
+  skip(position: Height): Height
+  leave(): void
+}
+
+interface Subscriber {
+  readonly onChange: () => void
+  /** the follower's end when the reader has joined, or has last skipped */
+  since: Height
+  /** the start of the first page since then that has the reader's key */
+  firstMatch: Height | undefined
 }
 
 export class PartitionFollower {
@@ -33,34 +58,53 @@ export class PartitionFollower {
   readonly #runtime: Runtime
   readonly #partition: Partition
   readonly #stopping = new AbortController()
-  readonly #readers = new Set<() => void>()
+  /** the readers by the names of their keys. The readers without a key need every page */
+  readonly #readers = new Map<string | undefined, Set<Subscriber>>()
   #recent: RecentPage[] = []
   #recentBytes = 0
   #usedMs = 0
+  /** when all readers were last woken, and the end at that time */
+  #progress: { readonly ms: number, readonly end: Height }
 
   constructor (runtime: Runtime, partition: Partition, from: Height) {
     this.#runtime = runtime
     this.#partition = partition
     this.end = from
+    this.#progress = { ms: runtime.clock.nowMs(), end: from }
     void this.#follow()
   }
 
   /**
-   * Adds a reader, and returns the function with which the reader leaves.
+   * Adds a reader.
    *
-   * @param onChange - is called when a page has arrived, and when the read has ended
+   * @param onChange - is called when a page for the reader has arrived, and when the read has ended
+   * @param key - the name of the only key that the reader wants. Pages without that key then cost the reader nothing
    */
-  join (onChange: () => void): () => void {
-    this.#readers.add(onChange)
+  join (onChange: () => void, key: string | undefined): Subscription {
+    const reader: Subscriber = { onChange, since: this.end, firstMatch: undefined }
+    const readers = this.#readers.get(key) ?? new Set()
+    readers.add(reader)
+    this.#readers.set(key, readers)
 
-    return () => {
-      this.#readers.delete(onChange)
-      this.#usedMs = this.#runtime.clock.nowMs()
+    return {
+      skip: position => {
+        const { since, firstMatch = this.end } = reader
+        reader.since = this.end
+        reader.firstMatch = undefined
+        return position < since ? position : Math.max(position, firstMatch)
+      },
+      leave: () => {
+        readers.delete(reader)
+        if (readers.size === 0) {
+          this.#readers.delete(key)
+        }
+        this.#usedMs = this.#runtime.clock.nowMs()
+      }
     }
   }
 
   /** Returns the pages from a height on; undefined if some of them are no longer in memory, or may be trimmed. */
-  pagesFrom (height: Height): readonly Page[] | undefined {
+  pagesFrom (height: Height): readonly RecentPage[] | undefined {
     if (height < (this.#recent[0]?.from ?? this.end)) {
       return undefined
     }
@@ -86,6 +130,15 @@ export class PartitionFollower {
     }
 
     return this.#readers.size === 0 && this.#usedMs <= oldMs
+  }
+
+  /** Wakes all readers now and then. The offset of a reader without records would otherwise fall behind a trim. */
+  reportProgress (): void {
+    const ms = this.#runtime.clock.nowMs()
+    if (ms >= this.#progress.ms + PROGRESS_MS && this.end > this.#progress.end) {
+      this.#progress = { ms, end: this.end }
+      this.#wakeAll()
+    }
   }
 
   dropPages (): void {
@@ -120,7 +173,7 @@ export class PartitionFollower {
     } catch (err) {
       this.failure ??= err as Error
     }
-    this.#wake()
+    this.#wakeAll()
   }
 
   #add (blocks: Page['blocks']): void {
@@ -135,18 +188,34 @@ export class PartitionFollower {
     ) {
       this.#dropOldest()
     }
-    this.#recent.push({ blocks, from, end: this.end, bytes, readMs: this.#runtime.clock.nowMs(), encodings: new Map() })
+    const page = { blocks, from, end: this.end, bytes, readMs: this.#runtime.clock.nowMs(), encodings: new Map() }
+    this.#recent.push(page)
     this.#recentBytes += bytes
-    this.#wake()
+    const readers = this.#readersOf(page)
+    for (const reader of readers) {
+      reader.firstMatch ??= from
+    }
+    this.#wake(readers)
+  }
+
+  #readersOf (page: RecentPage): Subscriber[] {
+    const hasKeyReaders = this.#readers.size > Number(this.#readers.has(undefined))
+    const keys = hasKeyReaders ? blocksByKey(page).keys() : []
+
+    return [undefined, ...keys].flatMap(key => [...this.#readers.get(key) ?? []])
   }
 
   #dropOldest (): void {
     this.#recentBytes -= this.#recent.shift()!.bytes
   }
 
+  #wakeAll (): void {
+    this.#wake([...this.#readers.values()].flatMap(readers => [...readers]))
+  }
+
   /** Wakes a few readers in each turn of the event loop, so that the first ones needn't wait until all are awake. */
-  #wake (readers = [...this.#readers]): void {
-    for (const onChange of readers.splice(0, READERS_PER_TURN)) {
+  #wake (readers: Subscriber[]): void {
+    for (const { onChange } of readers.splice(0, READERS_PER_TURN)) {
       onChange()
     }
     if (readers.length > 0) {
@@ -197,6 +266,7 @@ export class PartitionFollowers {
 
   #expire (): void {
     for (const [partition, follower] of this.#followers) {
+      follower.reportProgress()
       if (follower.expire()) {
         follower.stop()
         this.#followers.delete(partition)
@@ -207,4 +277,28 @@ export class PartitionFollowers {
       this.#stopExpiring = undefined
     }
   }
+}
+
+/** Returns a text with one character for each byte of a key. */
+export function nameOfKey (key: Uint8Array): string {
+  return bufferOf(key).toString('latin1')
+}
+
+/** Returns the records of a page by the names of their keys. All readers share the result. */
+export function blocksByKey (page: RecentPage): ReadonlyMap<string, readonly StreamBlock[]> {
+  if (page.byKey == null) {
+    const byKey = new Map<string, StreamBlock[]>()
+    for (const block of page.blocks) {
+      const key = block.isErased ? undefined : keyOfRecord(block.data)
+      if (key != null) {
+        const name = nameOfKey(key)
+        const blocks = byKey.get(name) ?? []
+        blocks.push(block)
+        byKey.set(name, blocks)
+      }
+    }
+    page.byKey = byKey
+  }
+
+  return page.byKey
 }

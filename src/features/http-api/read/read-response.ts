@@ -8,8 +8,8 @@ import { statusOf } from '../problem.js'
 import { hasRecords } from './page.js'
 import { positionHeaders } from './partition-end.js'
 import type { Clock } from '../../../base/clock.js'
-import type { Height } from '../../../chain/index.js'
 import type { BodyFormat } from '../format/body-format.js'
+import type { Offset } from '../format/offset.js'
 import type { ResponseHeaders } from '../problem.js'
 import type { OpenRead } from './open-reads.js'
 import type { Delivery, Page } from './page.js'
@@ -30,8 +30,8 @@ type Position = Omit<Delivery, 'pages'>
 export interface ReadResponseOptions {
   readonly read: OpenRead
   readonly format: BodyFormat
-  /** as in an offset */
-  readonly horizon: Height
+  /** what all offsets of the response have besides their heights */
+  readonly origin: Omit<Offset, 'height'>
   /** the cursor that the client has sent */
   readonly cursor: string | undefined
   readonly clock: Clock
@@ -199,16 +199,16 @@ export class ReadResponse {
   }
 
   #offsetAt ({ end }: Position): string {
-    const { read, horizon } = this.#options
+    const { read, origin } = this.#options
 
-    return formatOffset(read.partition, { height: end, horizon })
+    return formatOffset(read.partition, { ...origin, height: end })
   }
 
   #headersAt ({ end, isUpToDate, isClosed }: Position): ResponseHeaders {
-    const { read, horizon } = this.#options
+    const { read, origin } = this.#options
 
     return {
-      ...positionHeaders({ id: read.partition }, { height: end, horizon, isClosed }),
+      ...positionHeaders({ id: read.partition }, { ...origin, height: end, isClosed }),
       ...isUpToDate ? { 'stream-up-to-date': 'true' } : {}
     }
   }

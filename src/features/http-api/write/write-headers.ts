@@ -1,62 +1,92 @@
-/** The headers of a request that writes. */
+/** The headers of a request that changes something. */
 import { isUtf8 } from 'node:buffer'
+import { hash } from 'node:crypto'
 import { InvalidArgumentError } from '../../../base/errors.js'
 import { shown } from '../../../base/options.js'
 import { isMediaType } from '../../../chain/records/media-type.js'
 import { ID_LENGTH_MAX } from '../../../client/write/write-options.js'
 import { headerOf } from '../call.js'
+import { checkIsOffset } from '../format/offset.js'
+import { checkAccepted } from './accepted.js'
 import type { Call } from '../call.js'
 
-/** Epochs and the numbers of requests are below this, so that all sequences of a producer are safe integers. */
-const PRODUCER_NUMBER_END = 2 ** 36 - 1
-const NO_EXPIRY = "Streams don't expire. Give the stream a retention, or remove it"
-const NO_FORKS = "Streams can't be forked. Copy the stream with a pipeline"
-/** the headers of the protocol that Catenary doesn't support, each with the reason and what to use instead */
-export const REFUSED_HEADERS: Readonly<Record<string, string>> = {
-  'stream-ttl': NO_EXPIRY,
-  'stream-expires-at': NO_EXPIRY,
-  'stream-forked-from': NO_FORKS,
-  'stream-fork-offset': NO_FORKS,
-  'stream-fork-sub-offset': NO_FORKS,
-  'stream-seq': 'Use If-Match, Idempotency-Key or Producer-Id instead'
-}
+/** the maximum length of `Stream-Seq`, in bytes */
+export const STREAM_SEQ_BYTES_MAX = 256
+/** A hash with this many characters has 132 bits. */
+const HASH_CHARACTERS = 22
+const TTL = /^(?:0|[1-9]\d{0,9})$/
+/** a time as in RFC 3339 */
+const TIME = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d{1,9})?(?:Z|[+-]\d\d:\d\d)$/i
 
 export interface ProducerHeaders {
-  /** the peer id of the caller, so that no user can continue or fence the producer of another */
-  readonly user: string
-  readonly id: string
+  /** a hash of the producer's id and its user, so that no user can continue or fence the producer of another */
+  readonly name: string
   readonly epoch: number
   readonly seq: number
 }
 
 export interface WriteHeaders {
   /** the body's media type, without its parameters */
-  readonly mediaType: string | undefined
-  /** true if the request locks the stream */
-  readonly closes: boolean
+  readonly mediaType?: string | undefined
   /** the value of `Idempotency-Key` */
-  readonly id: string | undefined
+  readonly id?: string | undefined
   /** the offset in `If-Match` */
-  readonly expected: string | undefined
-  readonly producer: ProducerHeaders | undefined
+  readonly expected?: string | undefined
+  /** true if the request closes its key */
+  readonly closes?: boolean
+  readonly producer?: ProducerHeaders | undefined
+  /** the value of `Stream-Seq` */
+  readonly seq?: string | undefined
+  readonly ttlSeconds?: number | undefined
+  readonly expiresAt?: string | undefined
 }
 
-/** @throws {InvalidArgumentError} naming the header */
+/** @throws {InvalidArgumentError} naming a header that is invalid, or a header or parameter that isn't accepted */
 export function writeHeadersOf (call: Call): WriteHeaders {
-  for (const [name, reason] of Object.entries(REFUSED_HEADERS)) {
-    if (headerOf(call, name) != null) {
-      throw new InvalidArgumentError(`The header ${name} is not supported. ${reason}`)
-    }
-  }
+  checkAccepted(call)
   const id = idOf(call)
   const expected = unquoted(headerOf(call, 'if-match'))
   const producer = producerOf(call)
-  if (producer != null && (id ?? expected) != null) {
-    throw new InvalidArgumentError("Producer-Id can't be combined with Idempotency-Key or If-Match. Use one of them")
+  const seq = headerOf(call, 'stream-seq')
+  if (expected != null) {
+    checkIsOffset(expected)
+  }
+  if (producer != null && id != null) {
+    throw new InvalidArgumentError("Producer-Id can't be combined with Idempotency-Key. Use one of them")
+  }
+  if (seq != null && (seq.length === 0 || seq.length > STREAM_SEQ_BYTES_MAX)) {
+    throw new InvalidArgumentError(`Stream-Seq must have 1 to ${STREAM_SEQ_BYTES_MAX} bytes`)
   }
   const closes = headerOf(call, 'stream-closed')?.toLowerCase() === 'true'
 
-  return { mediaType: mediaTypeIn(call), closes, id, expected, producer }
+  return { mediaType: mediaTypeIn(call), id, expected, closes, producer, seq, ...expiryIn(call) }
+}
+
+/** Returns a short hash of some texts, for a header that belongs to all of them. */
+export function shortHashOf (...texts: readonly string[]): string {
+  return hash('sha256', JSON.stringify(texts), 'base64url').slice(0, HASH_CHARACTERS)
+}
+
+export function isExpiryTime (text: string): boolean {
+  return TIME.test(text) && !Number.isNaN(Date.parse(text))
+}
+
+function expiryIn (call: Call): Pick<WriteHeaders, 'ttlSeconds' | 'expiresAt'> {
+  const ttl = headerOf(call, 'stream-ttl')
+  const expiresAt = headerOf(call, 'stream-expires-at')
+  if (ttl != null && expiresAt != null) {
+    throw new InvalidArgumentError("Stream-TTL can't be combined with Stream-Expires-At. Use one of them")
+  }
+  if (ttl != null && !TTL.test(ttl)) {
+    throw new InvalidArgumentError(`Stream-TTL is ${shown(ttl)}, and must be a whole number of seconds, such as 3600`)
+  }
+  if (expiresAt != null && !isExpiryTime(expiresAt)) {
+    throw new InvalidArgumentError(
+      `Stream-Expires-At is ${shown(expiresAt)}, and must be a time such as 2030-01-31T12:00:00Z`
+    )
+  }
+
+  return { ttlSeconds: ttl == null ? undefined : Number(ttl), expiresAt }
 }
 
 function mediaTypeIn (call: Call): string | undefined {
@@ -94,15 +124,15 @@ function producerOf (call: Call): ProducerHeaders | undefined {
   }
   if (id == null || id === '' || !isProducerNumber(epoch) || !isProducerNumber(seq)) {
     throw new InvalidArgumentError(
-      `A producer needs Producer-Id, and Producer-Epoch and Producer-Seq with whole numbers below ${PRODUCER_NUMBER_END}. If the epoch is a time, count seconds`
+      'A producer needs Producer-Id, and Producer-Epoch and Producer-Seq with whole numbers below 2^53'
     )
   }
 
-  return { user: call.caller.peer, id, epoch: Number(epoch), seq: Number(seq) }
+  return { name: shortHashOf(call.caller.peer, id), epoch: Number(epoch), seq: Number(seq) }
 }
 
 function isProducerNumber (text: string | undefined): boolean {
-  return text != null && /^\d+$/.test(text) && Number(text) < PRODUCER_NUMBER_END
+  return text != null && /^\d+$/.test(text) && Number.isSafeInteger(Number(text))
 }
 
 function unquoted (text: string | undefined): string | undefined {

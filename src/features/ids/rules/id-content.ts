@@ -4,7 +4,7 @@ import { CONTENT_HASH_BYTES, contentHashOf, listCountOf } from '../../../chain/r
 
 /** What is known about the records of an id. It is computed from the records for each search, and never stored. */
 export interface IdContent {
-  /** the number of records of the list or request; 1 for a single record */
+  /** the number of records of the list; 1 for a single record */
   readonly total: number
   /** the content hash of each record of the batch, in order. It is zero for a record that is gone */
   readonly hashes: Uint8Array
@@ -15,7 +15,7 @@ export type ListItem = readonly [place: number, data: Uint8Array]
 
 /** Returns how many records a record with an id claims for its batch, up to the most that a batch can have. */
 export function listLengthOf (first: Uint8Array): number {
-  return Math.min(listCountOf(first).inBatch, FRAME_BLOCKS_MAX)
+  return Math.min(listCountOf(first), FRAME_BLOCKS_MAX)
 }
 
 /** @param items - the records of a list that still exist, in order, beginning with the record that has the id */
@@ -27,7 +27,7 @@ export function idContentOf (items: readonly ListItem[], indexedHeaders: readonl
     hashes.set(contentHashOf(data, indexedHeaders), place * CONTENT_HASH_BYTES)
   }
 
-  return { total: listCountOf(first).total, hashes }
+  return { total: listCountOf(first), hashes }
 }
 
 /** Returns true if two lists have different lengths, or differ in a record that both still have. */

@@ -45,7 +45,7 @@ const args = scriptArguments('Injects faults into real nodes, and checks the res
       choices: SCENARIOS,
       default: 'faults' as const,
       describe:
-        'faults: faults of five nodes, with Kafka producers, transactions, HTTP clients and commands; groups: also of the members of a group and pipelines; bank: also of clients with transactions; share: also of share consumers in Java, Go and Python; churn: nodes join, drain, leave, are lost and replaced; growth: one node becomes five, and those three, however long that takes; pods: what Kubernetes does to them; kafka: Kafka clients while nodes are killed and stalled; cells: nodes with 2, 3 and 4 cells are killed, and single cells too; resize: from 1 to 4 to 2 cells, however long that takes'
+        'faults: faults of five nodes, with Kafka producers, transactions, HTTP clients, chats and commands; groups: also of the members of a group and pipelines; bank: also of clients with transactions; share: also of share consumers in Java, Go and Python; churn: nodes join, drain, leave, are lost and replaced; growth: one node becomes five, and those three, however long that takes; pods: what Kubernetes does to them; kafka: Kafka clients while nodes are killed and stalled; cells: nodes with 2, 3 and 4 cells are killed, and single cells too; resize: from 1 to 4 to 2 cells, however long that takes'
     })
     .option(
       'seed',

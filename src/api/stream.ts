@@ -4,6 +4,7 @@ import { CALL_OPTIONS, signalOf } from '../client/options.js'
 import { partsOf } from '../client/partitions/partitions.js'
 import { checkKeyIndex } from '../protocols/find/service.js'
 import { Group } from '../features/groups/client/group.js'
+import { linkPath } from '../features/logins/client/link-path.js'
 import { findCopies } from '../features/pipelines/client/find-copies.js'
 import { listPipelines, PipelineHandle } from '../features/pipelines/client/pipeline-handle.js'
 import { Pipeline } from '../features/pipelines/client/pipeline.js'
@@ -16,6 +17,7 @@ import type { Settings } from '../chain/index.js'
 import type { CallOptions } from '../client/options.js'
 import type { ChangeableSettings } from '../client/stream-settings.js'
 import type { GroupOptions } from '../features/groups/client/group-options.js'
+import type { LinkOptions } from '../features/logins/client/link-path.js'
 import type { PipeOptions } from '../features/pipelines/client/pipeline.js'
 import type { StreamCopies } from '../features/pipelines/protocol/copies.pb.js'
 import type { CompactionResult } from '../features/tables/protocol/compaction.pb.js'
@@ -56,6 +58,21 @@ export class Stream<T = unknown, In = InputOf<T>> extends CoreStream<T, In> {
     checkKeyIndex(this.settings, this.parts.counts.length > 1 ? () => false : undefined)
 
     return this.#table ??= new Table(this.parts)
+  }
+
+  /**
+   * Signs a link with which a browser can read one key over HTTP, and nothing else. Resolves with a path such as
+   * `/v1/stream/chats/abc?link=…`, which works at every node. No node is asked, and the key needn't exist yet.
+   *
+   * Anyone who has the path can use it. It ends at `until`, when this client's key loses the permission to read the
+   * stream, and when the key in the stream is deleted, erased or expires. Its reads count against this client's quota.
+   *
+   * @throws {InvalidArgumentError} if the stream has no `keyIndex`, or this is one of several partitions
+   */
+  async link (key: string, options?: LinkOptions): Promise<string> {
+    this.checkWhole('a link')
+
+    return await linkPath(this.parts, key, options)
   }
 
   override async alter (settings: ChangeableSettings, options: CallOptions = {}): Promise<Settings> {

@@ -19,7 +19,7 @@ export function stepsOf (page: string): Step[] {
   return [...text.matchAll(/^ *```(\w*)\n(.*?)^ *```$/gms)].flatMap(([, language, code]): Step[] => {
     if (language === 'js') {
       const name = /^\/\/ ([\w-]+\.mjs)\n/.exec(code!)?.[1]
-      const isRun = text.includes(`\n$ node ${name}`) || text.includes(`import('./${name}')`)
+      const isRun = new RegExp(`^\\$ node (--\\S+ )*${name}|import(\\(| .* from )'\\./${name}'`, 'm').test(text)
       expect(isRun, `${page} runs ${name}`).to.equal(true)
       return [{ kind: 'file', name: name!, text: code! }]
     }

@@ -15,6 +15,7 @@ const AUDIT_TRAIL = learn('audit-trail')
 const PROJECTS = [
   ['README.md'],
   AUDIT_TRAIL,
+  learn('chats'),
   learn('service'),
   learn('tutorial'),
   learn('tour', 'partitions', 'tables', 'event-sourcing', 'transactions')

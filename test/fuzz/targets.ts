@@ -39,6 +39,8 @@ import { APIS } from '../../src/features/kafka/wire/apis.js'
 import { parseBatch, toFrames } from '../../src/features/kafka/wire/batch.js'
 import { decodeHeader, decodeRequest } from '../../src/features/kafka/wire/codec.js'
 import { KafkaError } from '../../src/features/kafka/wire/errors.js'
+import { LoginError } from '../../src/features/logins/identity.js'
+import { checkLink, signLink } from '../../src/features/logins/signed-link.js'
 import { checkPassword, makePassword } from '../../src/features/logins/signed-password.js'
 import { hasVersion } from '../../src/features/kafka/wire/schema.js'
 import { ADMIN } from '../../src/protocols/admin/calls.js'
@@ -444,6 +446,17 @@ export const TARGETS: readonly Target[] = [
     read: async bytes => {
       const [user = '', password = ''] = bytes.toString().split(' ')
       await checkPassword(user, password, { cluster: CATALOG, verify: verifySignature, nowMs: 0 })
+    }
+  },
+  {
+    name: 'links',
+    samples: [Buffer.from(await signLink(nodes[0]!, { stream: CATALOG, key: 'key', signedMs: 1, untilMs: 60_000 }))],
+    read: async bytes => {
+      await checkLink(bytes.toString(), 'key', { verify: verifySignature, nowMs: 1 }).catch((err: unknown) => {
+        if (!(err instanceof LoginError)) {
+          throw err
+        }
+      })
     }
   },
   { name: 'tail records', samples: [await record(firstTail(nodes), nodes)], read: readTailRecord },

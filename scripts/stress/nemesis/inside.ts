@@ -13,6 +13,7 @@ import { connect } from '../../../src/api/connect.js'
 import { loadKey, OPERATOR_KEY_FILE } from '../../../src/transport/keys.js'
 import { Alarms } from './alarms.js'
 import { startBank } from './bank.js'
+import { startChatLoad } from './chat-load.js'
 import { Clocks } from './clocks.js'
 import { startCommandLoad } from './command-load.js'
 import { Dice } from './dice.js'
@@ -51,7 +52,7 @@ const wholeMs = (): number => 120_000 + Math.round(performance.now() / 2)
 const LOOK_EVERY_MS = 2_000
 const SEGMENT_BYTES = 256 * 1024
 const WORKLOADS: Partial<Record<Scenario, ReadonlyArray<typeof startFlows>>> = {
-  faults: [startKafkaLoad, startTransactionLoad, startHttpLoad, startCommandLoad],
+  faults: [startKafkaLoad, startTransactionLoad, startHttpLoad, startChatLoad, startCommandLoad],
   groups: [startFlows],
   bank: [startBank],
   share: [startShareLoad]

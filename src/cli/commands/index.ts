@@ -18,7 +18,7 @@ All commands:
   prove:            prove, verify-proof, publish
   protect:          backup, restore, archive, scrub
   run a cluster:    testnet, cluster, node, status, top, console, bench
-  permissions:      key, credential, user, grant, revoke, access
+  permissions:      key, credential, link, user, grant, revoke, access
   set up:           context, completion
 
 catenary <command> --help describes a command, with its options and examples.
@@ -59,6 +59,7 @@ const FILES: Readonly<Record<string, () => Promise<{ readonly command: Definitio
   grant: async () => await import('./grant.js'),
   revoke: async () => await import('./revoke.js'),
   credential: async () => await import('./credential.js'),
+  link: async () => await import('./link.js'),
   access: async () => await import('./access.js'),
   user: async () => await import('./user.js'),
   kafka: async () => await import('./kafka/kafka.js')

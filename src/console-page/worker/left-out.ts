@@ -20,6 +20,7 @@ export {
   leftOut as GroupMembership,
   leftOut as isOpen,
   leftOut as iterateAsMember,
+  leftOut as linkPath,
   leftOut as NodeRemoval,
   leftOut as runAsMember,
   leftOut as settleAfter,

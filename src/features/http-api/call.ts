@@ -26,7 +26,7 @@ export function headerOf ({ request }: Pick<Call, 'request'>, name: string): str
 }
 
 /** @throws {InvalidArgumentError} if the parameter is given more than once */
-export function parameterOf ({ query }: Call, name: string): string | undefined {
+export function parameterOf ({ query }: Pick<Call, 'query'>, name: string): string | undefined {
   const [value, ...others] = query.getAll(name)
   if (others.length > 0) {
     throw new InvalidArgumentError(`The parameter ${name} is given ${others.length + 1} times. Give it once`)

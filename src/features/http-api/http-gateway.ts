@@ -10,6 +10,8 @@ import { parseHttpAddress } from '../../observe/http-address.js'
 import { Lane } from '../../protocols/wire/admission.js'
 import { Acceptor } from '../logins/server/acceptor.js'
 import { RequestMemory } from '../logins/server/request-memory.js'
+import { LINK_PARAMETER } from '../logins/signed-link.js'
+import { parameterOf } from './call.js'
 import { KeyReads } from './keys/key-reads.js'
 import { KeyWrites } from './keys/key-writes.js'
 import { problemOf } from './problem.js'
@@ -192,12 +194,16 @@ export class HttpGateway {
       await answerPreflight(route, reply)
       return
     }
-    const caller = await this.#callers.identify(connection, sender, headers.authorization, reply.signal)
+    const link = parameterOf({ query }, LINK_PARAMETER)
+    const isRead = request.method === 'GET' || request.method === 'HEAD'
+    const caller = link == null
+      ? await this.#callers.identify(connection, sender, headers.authorization, reply.signal)
+      : await this.#callers.identifyByLink(sender, link, isRead ? key : undefined)
     if (!isKnownHost(headers, this.#hosts) && !await this.#isKnownCaller(caller)) {
       throw unknownHostError(headers)
     }
     if (access.may(caller, 'describe')) {
-      this.#connections.assign(connection, caller.client)
+      this.#connections.assign(connection, caller.connectionOwner)
     }
     const handlers: Partial<Handlers['stream']> = key == null ? this.#handlers[route] : this.#keyHandlers
     const handle = handlers[checkMethod(route, request.method)]!

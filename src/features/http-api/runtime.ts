@@ -6,7 +6,7 @@ import type { Events } from '../../base/events.js'
 import type { ClusterLevel } from '../../base/level.js'
 import type { Logger } from '../../base/log.js'
 import type { Meter } from '../../base/meter.js'
-import type { Height } from '../../chain/index.js'
+import type { Height, VerifySignature } from '../../chain/index.js'
 import type { CoreClient } from '../../client/core-client.js'
 import type { CatalogActor } from '../../cluster/catalog.js'
 import type { CatalogStream } from '../../node/components/catalog-stream.js'
@@ -39,6 +39,7 @@ export interface HttpRuntime {
   readonly client: CoreClient
   readonly creator: Pick<StreamCreator, 'create'>
   readonly events: Pick<Events<{ 'erasure:due': Height, 'caches:drop': unknown }>, 'on'>
+  readonly verify: VerifySignature
   readonly clock: Clock
   readonly meter: Meter
   readonly log: Logger

@@ -64,19 +64,26 @@ export class Streams {
   async find (caller: HttpCaller, name: string, right: Right): Promise<Target> {
     checkName(name)
     await this.#runtime.catchUpGate.passed()
-    const known = this.lookUp(name)
+    const known = this.#lookUpFor(caller, name)
     if (known != null && this.may(caller, known, right)) {
       return known
     }
     // Another node may just have created the stream, or granted the right.
     await this.catchUp(caller)
-    const target = this.lookUp(name)
+    const target = this.#lookUpFor(caller, name)
     if (target == null) {
       throw this.#missing(caller, name, right)
     }
     this.demand(caller, target, right)
 
     return target
+  }
+
+  /** For the holder of a link, no other stream than the link's exists. */
+  #lookUpFor ({ link }: HttpCaller, name: string): Target | undefined {
+    const target = this.lookUp(name)
+
+    return link == null || link.stream === target?.whole.stream ? target : undefined
   }
 
   /** Returns a user's stream, as far as this node has followed the catalog. It checks no permission. */

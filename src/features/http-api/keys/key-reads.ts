@@ -10,6 +10,7 @@ import { sendRecords } from '../read/stream-reads.js'
 import { KeyReader } from './key-reader.js'
 import { keyPositionHeaders, NO_SUCH_KEY } from './key-rules.js'
 import { needsRenewal, unlessExpired } from './key-state.js'
+import { LinkScope } from './link-scope.js'
 import { keyInPath, ServedKey, stateOfLatest } from './served-key.js'
 import type { Call } from '../call.js'
 import type { OpenRead } from '../read/open-reads.js'
@@ -36,6 +37,7 @@ export class KeyReads {
   readonly #runtime: HttpRuntime
   readonly #parts: ReadParts
   readonly #writes: Pick<KeyWrites, 'renew'>
+  readonly #links = new LinkScope()
 
   constructor (runtime: HttpRuntime, parts: ReadParts, writes: Pick<KeyWrites, 'renew'>) {
     this.#runtime = runtime
@@ -98,7 +100,8 @@ export class KeyReads {
     await read.charge(0) // A client that is over its quota must not cause any work.
     const { blocks: [latest], end } = await key.findNewest({ from: 0, limit: 1 }, read.signal)
     const state = unlessExpired(stateOfLatest(latest), this.#runtime.clock.nowMicros() / 1000)
-    if (state == null) {
+    const { link } = read.call.caller
+    if (state == null || (link != null && !await this.#links.covers(link, key, state.created, read.signal))) {
       throw new HttpError(404, NO_SUCH_KEY)
     }
 

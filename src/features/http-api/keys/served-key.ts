@@ -63,7 +63,7 @@ export class ServedKey {
   }
 
   /** Returns the key's newest records, the newest first. None that was acknowledged before the call is missing. */
-  async findNewest (range: Pick<KeyQuery, 'from' | 'limit'>, signal?: AbortSignal): Promise<FoundRecords> {
+  async findNewest (range: Pick<KeyQuery, 'from' | 'to' | 'limit'>, signal?: AbortSignal): Promise<FoundRecords> {
     return await this.#find({ ...range, newestFirst: true }, signal)
   }
 

@@ -9,6 +9,7 @@ import { lruCache } from '../../../base/lru-cache.js'
 import { shown } from '../../../base/options.js'
 import { Turns } from '../../../base/turns.js'
 import { LoginError } from '../../logins/identity.js'
+import { checkLink, LINK_EXPIRED } from '../../logins/signed-link.js'
 import { HttpError } from '../problem.js'
 import { WAIT_MS } from '../runtime.js'
 import type { IncomingHttpHeaders } from 'node:http'
@@ -16,6 +17,7 @@ import type { Caller } from '../../../access/rights.js'
 import type { RatedClient } from '../../../access/user-quotas.js'
 import type { CatenaryError } from '../../../base/errors.js'
 import type { Identity, LoginClient } from '../../logins/identity.js'
+import type { Link } from '../../logins/signed-link.js'
 import type { HttpRuntime } from '../runtime.js'
 import type { HttpConnection } from './connections.js'
 
@@ -40,12 +42,18 @@ interface Login extends Omit<Identity, 'lifetimeMs'> {
 
 export interface HttpCaller extends Login, Sender, Caller, RatedClient {
   readonly principal: string
-  /** names the client for fair shares of CPU time, memory and connections: a known peer id, or else its address */
+  /** names the client for fair shares of CPU time and memory: a peer id, or else its address */
   readonly client: string
+  /** names the client for its share of the connections */
+  readonly connectionOwner: string
+  /** set if the request has a link. `peer` is then the link's signer, and the request may only read the link's key */
+  readonly link?: Link
 }
 
+type CallersRuntime = Pick<HttpRuntime, 'access' | 'authenticator' | 'clock' | 'verify'>
+
 export class Callers {
-  readonly #runtime: Pick<HttpRuntime, 'access' | 'authenticator' | 'clock'>
+  readonly #runtime: CallersRuntime
   readonly #proxies: BlockList | undefined
   /** Valid headers are remembered by a hash with this secret, so that no password stays in memory. */
   readonly #secret: string
@@ -54,7 +62,7 @@ export class Callers {
   readonly #checks = new Turns<string>()
 
   /** @param proxies - IP addresses, and ranges such as `10.0.0.0/24` */
-  constructor (runtime: Pick<HttpRuntime, 'access' | 'authenticator' | 'clock'>, proxies: readonly string[]) {
+  constructor (runtime: CallersRuntime, proxies: readonly string[]) {
     this.#runtime = runtime
     this.#secret = runtime.clock.randomHex(SECRET_BYTES)
     this.#proxies = proxies.length === 0 ? undefined : listOf(proxies)
@@ -92,7 +100,33 @@ export class Callers {
       : await this.#logInSoon(authorization, sender, signal)
     const client = this.#runtime.access.clientOf(login.peer, addressGroupOf(sender.host))
 
-    return { ...login, ...sender, client, clientId: '' }
+    return { ...login, ...sender, client, connectionOwner: client, clientId: '' }
+  }
+
+  /**
+   * Identifies the holder of a link. Its errors have the status 403, because 401 makes a browser ask for a password.
+   *
+   * @param key - the key that the request reads; undefined if it does anything else
+   * @throws {HttpError} unless the link is valid for that key
+   */
+  async identifyByLink (sender: Sender, text: string, key: string | undefined): Promise<HttpCaller> {
+    const { access, clock, verify } = this.#runtime
+    this.#demandPrivate(sender, 'A link')
+    if (key == null) {
+      throw new HttpError(403, 'A link only allows GET and HEAD at the path of its key. Log in for other requests')
+    }
+    const nowMs = clock.nowMicros() / 1000
+    const sinceMs = clock.nowMs()
+    const link = await checkLink(text, key, { verify, nowMs }).catch((err: unknown) => {
+      throw err instanceof LoginError ? new HttpError(403, err.message) : err
+    })
+    const { signer: peer } = link
+    const login = loginOf({ peer, principal: peer, lifetimeMs: link.untilMs - nowMs }, sinceMs)
+    // A signer can make any number of links, so they get no further shares of CPU time and memory.
+    const client = addressGroupOf(sender.host)
+    const connectionOwner = access.clientOf(peer, client) === peer ? text : client
+
+    return { ...login, ...sender, client, connectionOwner, clientId: '', link }
   }
 
   /** Returns the error for a caller whose login has expired, or whose password was deleted, since it was checked. */
@@ -100,6 +134,9 @@ export class Callers {
     const { authenticator, clock } = this.#runtime
     const { untilMs, password } = caller
     const hasEnded = clock.nowMs() >= untilMs || (password != null && authenticator.passwords.wasDeleted(password))
+    if (hasEnded && caller.link != null) {
+      return new HttpError(403, LINK_EXPIRED)
+    }
 
     return hasEnded ? this.unauthorized(caller, 'The login has ended. Log in again') : undefined
   }
@@ -147,15 +184,19 @@ export class Callers {
     )
   }
 
-  async #logIn (authorization: string, sender: Sender, signal: AbortSignal): Promise<Login> {
-    const { failures } = this.#runtime.authenticator
-    if (!sender.isPrivate) {
-      failures.count('HTTP clients that sent a login without TLS', sender.host)
+  #demandPrivate ({ isPrivate, host }: Sender, secret: string): void {
+    if (!isPrivate) {
+      this.#runtime.authenticator.failures.count('HTTP clients that sent a login without TLS', host)
       throw new HttpError(
         403,
-        'A login needs TLS, because a third party could read it. Use https. An operator enables that with --tls-cert, or names a proxy that ends TLS with --http-api-proxy'
+        `${secret} needs TLS, because a third party could read it. Use https. An operator enables that with --tls-cert, or names a proxy that ends TLS with --http-api-proxy`
       )
     }
+  }
+
+  async #logIn (authorization: string, sender: Sender, signal: AbortSignal): Promise<Login> {
+    const { failures } = this.#runtime.authenticator
+    this.#demandPrivate(sender, 'A login')
     const key = createHmac('sha256', this.#secret).update(authorization).digest('base64')
     // The turn is per address, so that a wrong login from one address delays no other.
     const turn = this.#checks.take([`${key} ${addressGroupOf(sender.host)}`])

@@ -1,0 +1,38 @@
+import { lruCache } from '../../../base/lru-cache.js'
+import { isTombstone } from '../../../chain/index.js'
+import { expiryOf, stateIn } from './key-state.js'
+import type { Height } from '../../../chain/index.js'
+import type { Link } from '../../logins/signed-link.js'
+import type { ServedKey } from './served-key.js'
+
+const REMEMBERED_MAX = 16_384
+
+/**
+ * Keeps a link from opening a later key of the same name. A link may be signed before its key is created, so it is for
+ * the key that has existed when it was signed, or else for the next one.
+ */
+export class LinkScope {
+  /** when the previous key of the same name has ended, by the partition and the first height of a key */
+  readonly #endedMs = lruCache<string, number>(REMEMBERED_MAX)
+
+  /** Returns true if a link is for the key that was created at a height. */
+  async covers ({ signedMs }: Link, key: ServedKey, created: Height, signal: AbortSignal): Promise<boolean> {
+    const name = `${key.partition.id} ${created}`
+    const endedMs = this.#endedMs.get(name) ?? await endOfPrevious(key, created, signal)
+    this.#endedMs.set(name, endedMs)
+
+    return Math.floor(endedMs) <= signedMs
+  }
+}
+
+/** Returns when the key before a height was deleted, erased or expired, in ms since 1970; 0 if there was none. */
+async function endOfPrevious (key: ServedKey, created: Height, signal: AbortSignal): Promise<number> {
+  const { blocks: [last] } = await key.findNewest({ from: 0, to: created, limit: 1 }, signal)
+  if (last == null) {
+    return 0
+  }
+  const state = isTombstone(last.data) ? undefined : stateIn(last)
+  const expiryMs = state == null ? Infinity : expiryOf(state)
+
+  return expiryMs === Infinity ? last.timestamp / 1000 : expiryMs
+}

@@ -181,8 +181,8 @@ module.exports = {
     {
       name: 'resolvable',
       severity: 'error',
-      comment: 'optional packages may be missing',
-      from: {},
+      comment: 'optional packages may be missing, and the check of published programs installs its own',
+      from: { pathNot: '^scripts/checks/http/programs\\.js$' },
       to: { couldNotResolve: true, pathNot: Object.keys(peerDependencies).map(name => `^${name}$`) }
     },
     {

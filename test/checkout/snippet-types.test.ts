@@ -21,6 +21,9 @@ const CONTEXT = `
   declare module '*/service.mjs' {
     export const port: number
   }
+  declare module '*/answer.mjs'
+  declare module '*/page.mjs'
+  declare module '*/server.mjs'
   declare module '*/client.js' {
     export function connect (onInvalid?: (node: string) => void): Promise<import('catenary').Client>
   }

@@ -310,21 +310,65 @@ describe('a node under pressure', () => {
     it("doesn't rest while it is calm and has no writers", async () => {
       ask(new Lane('a'), 'large', 2, LONG)
       work(new Lane('b'), 'slice', 3, 2, LONG)
-      await turns(2)
+      await turns(3)
 
       expect([countOf('large'), countOf('slice')]).to.deep.equal([2, 3])
     })
 
-    it('rests after a slice for three times as long as the slice has taken, while it has writers', async () => {
+    /** Returns how many pieces of 512 KiB are sent in this time, beside an append every 4 ms. */
+    async function piecesBesideWriter (pieceMs: number, ms: number): Promise<number> {
+      const endMs = clock.nowMs() + ms
       write()
-      work(new Lane('a'), 'a', 1, 6, LONG)
-      work(new Lane('b'), 'b', 2, 6, LONG)
-      await clock.advance(17)
+      work(new Lane('reader'), 'piece', 1_000, pieceMs, { ...LONG, bytes: 512 * 1024 })
+      while (clock.nowMs() < endMs) {
+        await finish(1)
+        await clock.advance(4)
+        write()
+      }
+
+      return countOf('piece')
+    }
+
+    it('rests after a slice for seven times as long as the slice has taken, while it has writers', async () => {
+      write()
+      work(new Lane('a'), 'a', 1, 1, LONG)
+      work(new Lane('b'), 'b', 2, 1, LONG)
+      await clock.advance(6)
       write()
       expect(begun.splice(0)).to.deep.equal(['append', 'a', 'append'])
 
       await clock.advance(1)
       expect(begun.splice(0)).to.deep.equal(['b'])
+    })
+
+    for (const [pieceMs, pieces] of [[2, 20], [0.5, 80], [0.125, 320]] as const) {
+      it(`gives a reader an eighth of the time beside a writer, if a piece takes ${pieceMs} ms`, async () => {
+        expect(await piecesBesideWriter(pieceMs, 320)).to.be.closeTo(pieces, pieces / 8)
+      })
+    }
+
+    it('cuts the rest of slices short if no append has ended for 12 ms, but not that of large blocks', async () => {
+      ask(new Lane('a'), 'large', 1, LONG)
+      write()
+      await clock.advance(100)
+      await finish(2)
+      ask(new Lane('a'), 'large', 1, LONG)
+      work(new Lane('b'), 'slice', 2, 5, LONG)
+      await turns(1)
+      await clock.advance(11)
+      expect(begun.splice(0)).to.deep.equal(['large', 'append', 'slice'])
+
+      await clock.advance(1)
+      expect(begun).to.deep.equal(['slice'])
+    })
+
+    it('sends one piece of a backlog in each turn, and still begins a quiet append', async () => {
+      work(new Lane('reader'), 'piece', 3, 0, { ...LONG, bytes: 500_000 })
+      write()
+      expect(begun.splice(0)).to.deep.equal(['piece', 'append'])
+
+      await turns(1)
+      expect(begun).to.deep.equal(['piece'])
     })
 
     it('begins a large block after a rest that is as long as the block before has taken', async () => {

@@ -1,10 +1,8 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { setTimeout as delay } from 'node:timers/promises'
 import { connect } from '../../../src/api/connect.js'
 import { startTestnet } from '../../../src/cli/testnet/testnet.js'
-import { WRITERS_MS } from '../../../src/protocols/wire/admission.js'
 import { SELF } from '../harness/figure.js'
 import { inRounds } from '../harness/rounds.js'
 import type { Client } from '../../../src/api/surface.js'
@@ -73,8 +71,6 @@ async function ratesOf (
 
   await using writer = stream.writer({ sign })
   await measure('write', async () => await writer.sink(Array.from({ length: records }, () => RECORD)))
-  // A node slows down long reads for as long as it counts as having writers.
-  await delay(WRITERS_MS)
   if (!requireSignatures) {
     await measure('read', read)
   }

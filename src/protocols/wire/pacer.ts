@@ -15,17 +15,23 @@ const REST_MS_MIN = 1
 /** the longest rest, in ms */
 const REST_MS_MAX = 1_000
 
-export interface PacerOptions<Item> {
-  readonly clock: Clock
+export interface Pace {
   /** the rest after a piece, as a multiple of the piece's time */
   readonly restFactor: number
-  /** is called with the parked items when the next piece may begin */
+  /** how long the rests apply after an append, in ms. Parked items are returned at least this often */
+  readonly writersMs: number
+}
+
+export interface PacerOptions<Item> {
+  readonly clock: Clock
+  readonly pace: Pace
+  /** is called with the parked items when the rest has ended, or may no longer apply */
   readonly onRested: (items: readonly Item[]) => void
 }
 
 export class Pacer<Item> {
+  readonly pace: Pace
   readonly #clock: Clock
-  readonly #restFactor: number
   readonly #onRested: (items: readonly Item[]) => void
   /** what waits for the end of the rest, in the order of arrival */
   readonly #parked = new Set<Item>()
@@ -34,9 +40,9 @@ export class Pacer<Item> {
   #pieces = 0
   #disarm = (): void => {}
 
-  constructor ({ clock, restFactor, onRested }: PacerOptions<Item>) {
+  constructor ({ clock, pace, onRested }: PacerOptions<Item>) {
     this.#clock = clock
-    this.#restFactor = restFactor
+    this.pace = pace
     this.#onRested = onRested
   }
 
@@ -53,17 +59,17 @@ export class Pacer<Item> {
     }
   }
 
-  /** Records that a piece begins. Returns the function to call at its end, with the least time that it counts as. */
-  begin (): (leastMs: number) => void {
+  /** Records that a piece begins. Returns the function to call at its end. */
+  begin (): () => void {
     const beganMs = this.#clock.nowMs()
     const owedMs = Math.min(REST_MS_MIN, Math.max(0, this.#restEndMs - beganMs))
     const piece = ++this.#pieces
     this.#restEndMs = beganMs + PIECE_MS_MAX
 
-    return leastMs => {
+    return () => {
       if (piece === this.#pieces) {
-        const tookMs = Math.max(leastMs, this.#clock.nowMs() - beganMs)
-        const restMs = Math.min(REST_MS_MAX, this.#restFactor * tookMs)
+        const tookMs = this.#clock.nowMs() - beganMs
+        const restMs = Math.min(REST_MS_MAX, this.pace.restFactor * tookMs)
         this.#restEndMs = beganMs + tookMs + restMs + owedMs
         this.#arm()
       }
@@ -73,7 +79,8 @@ export class Pacer<Item> {
   #arm (): void {
     this.#disarm()
     if (this.#parked.size > 0) {
-      this.#disarm = this.#clock.after(Math.max(0, Math.floor(this.#restEndMs - this.#clock.nowMs())), () => {
+      const restMs = Math.max(0, Math.floor(this.#restEndMs - this.#clock.nowMs()))
+      this.#disarm = this.#clock.after(Math.min(restMs, this.pace.writersMs), () => {
         const items = [...this.#parked]
         this.#parked.clear()
         this.#onRested(items)

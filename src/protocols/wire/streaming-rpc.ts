@@ -183,6 +183,9 @@ export async function serveStreaming<Request, Event, ClientMessage = never> (
           if (!channel.isClosed) {
             channel.send(...definition.encodeEvent(event))
           }
+          if (isBacklog) {
+            channel.flush() // The encryption is most of the work, so the slice's time has to include it.
+          }
         })
         if (queuedBytes(ofClient) > PEER_QUEUED_BYTES_MAX) {
           await channel.drained()

@@ -1,3 +1,4 @@
+import { createHook } from 'node:async_hooks'
 import { expect } from 'chai'
 import { systemClock } from '../../src/base/clock.js'
 import {
@@ -12,6 +13,7 @@ import { PROBE_SEQUENCE } from '../../src/chain/producer.js'
 import { probeFrame } from '../../src/client/write/probe-frame.js'
 import { appendFrame, SequenceWriter } from '../../src/client/write/sequence-writer.js'
 import { KAFKA } from '../../src/features/kafka/wire/errors.js'
+import { signerOf } from '../../src/transport/keys.js'
 import { collect } from '../client/support.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { VirtualCluster } from '../cluster/virtual-cluster.js'
@@ -309,6 +311,31 @@ describe('signed records', () => {
     const accepted = await collect(dead.stream({ authors, onRejected: () => {} }))
 
     expect(accepted.map(block => block.text())).to.deep.equal(['first', 'last'])
+  })
+
+  it('are verified in other threads, which skip other authors, and stop at a forgery', async () => {
+    const stream = await create({ segmentBytes: 4 << 20 })
+    const stranger = signerOf(cluster.newKey())
+    const records = numbered(300).map(value => signedFor(stream, value))
+    const foreign = records.slice(0, 100)
+      .map(data => signRecord(stampRecord(data, stranger.peerId, systemClock), stream.id, stranger))
+    records[100] = signedFor(await create(), 'forged')
+    await stream.append([...foreign, ...records].map(data => asStored(data)), { sign: false })
+    const requests: Array<{ readonly ondone?: unknown }> = []
+    const hook = createHook({
+      init: (_id, type, _trigger, request) => type === 'SIGNREQUEST' && requests.push(request)
+    })
+    const rejected: number[] = []
+
+    hook.enable()
+    const accepted = await collect(
+      stream.stream({ authors: [client.peerId], onRejected: ({ height }) => void rejected.push(height) })
+    ).finally(() => hook.disable())
+
+    expect(accepted.map(block => block.text())).to.deep.equal(numbered(300).filter(value => value !== '100'))
+    expect(rejected).to.deep.equal([...foreign.keys(), 200])
+    expect(requests.filter(({ ondone }) => ondone != null).length).to.be.within(101, 299)
+    expect(requests.length, 'only the forgery is verified twice').to.equal(301)
   })
 
   describe('in a stream that requires them', () => {

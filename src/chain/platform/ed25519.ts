@@ -11,6 +11,8 @@ import type { KeyObject } from 'node:crypto'
 /** most cached public keys: more than a cluster has nodes, but few enough that an attacker can't exhaust memory */
 const PUBLIC_KEYS_MAX = 4096
 
+type VerifyInThread = (peerId: string, bytes: Uint8Array, signature: Uint8Array) => Promise<boolean>
+
 const publicKeys = lruCache<string, KeyObject>(PUBLIC_KEYS_MAX)
 
 /**
@@ -21,6 +23,17 @@ export function isSignedBy (peerId: string, bytes: Uint8Array, signature: Uint8A
 
   return key != null && verify(null, bytes, key, signature)
 }
+
+/** Works like `isSignedBy`, in Node's thread pool. Browsers lack it. */
+export const isSignedByInThread: VerifyInThread | undefined = (peerId, bytes, signature) =>
+  new Promise(resolve => {
+    const key = keyOf(peerId)
+    if (key == null) {
+      resolve(false)
+    } else {
+      verify(null, bytes, key, signature, (err, isValid) => resolve(err == null && isValid))
+    }
+  })
 
 function keyOf (peerId: string): KeyObject | undefined {
   const known = publicKeys.get(peerId)

@@ -8,3 +8,5 @@ export function isSignedBy (peerId: string, bytes: Uint8Array, signature: Uint8A
 
   return key != null && ed25519.verify(signature, bytes, key, { zip215: false })
 }
+
+export const isSignedByInThread = undefined

@@ -3,10 +3,9 @@
  * steps. `stampRecord` adds the header, with zeros for the signature, so that the record has its final size.
  * `signRecord` fills in the signature once the record's partition is known.
  */
-import { addWithin } from '../../base/add-within.js'
 import { InvalidArgumentError, MalformedRecordError } from '../../base/errors.js'
 import { bytesEqual, concat, fromBase64Url, fromText, toBase64, toBase64Url, toText } from '../bytes.js'
-import { isSignedBy } from '../platform/ed25519.js'
+import { isSignedBy, isSignedByInThread } from '../platform/ed25519.js'
 import { BlockCursor } from '../frames/frame.js'
 import { decodeRecord, encodeRecord, hasHeader, isPlainRecord } from './records.js'
 import { sha256 } from '../platform/sha256.js'
@@ -36,11 +35,19 @@ export const RECORD_SIGNATURE_BYTES = SIGNATURE_HEADER.length + HEADER_VALUE_BYT
 /** The last character's spare bits must be zero. Otherwise a valid copy could differ from its original. */
 const HEADER_VALUE = /^(\w{52})\.(\d{13})\.[0-9a-f]{16}\.([\w-]{85}[AQgw])$/
 const FINGERPRINT_BYTES = 18
-/** A reader verifies a whole batch before its caller asks for the authors, so this is more than a batch has records. */
+/**
+ * A reader verifies a whole batch before its caller asks for the authors, so half of this is more than a batch has
+ * records.
+ */
 const VERIFIED_MAX = 16_384
+/** This many signatures keep the four threads of the pool busy, and delay its other work by less than a millisecond. */
+const IN_THREADS_MAX = 16
 
-/** the fingerprints of recently verified records, each with its partition */
-const verified = new Set<string>()
+/**
+ * the fingerprints of recently verified records, each with its partition. The older half is dropped as a whole, because
+ * finding the oldest item of a large set takes several microseconds
+ */
+const verified = { newer: new Set<string>(), older: new Set<string>() }
 
 /** What a record's header claims. It isn't verified. */
 export interface RecordSignature {
@@ -99,14 +106,62 @@ export function authorOf (data: Uint8Array, partition: StreamId): string | undef
   }
   const { author, text, at } = signature
   const key = fingerprintOfRecord(data) + partition
-  if (!verified.has(key)) {
+  if (!wasVerified(key)) {
     if (!isSignedBy(author, bytesToSign(data, at, partition), fromBase64Url(text))) {
       return undefined
     }
-    addWithin(verified, key, VERIFIED_MAX)
+    noteVerified(key)
   }
 
   return author
+}
+
+/**
+ * Verifies records in other threads, so that `authorOf` then finds the valid ones among those that it has verified. It
+ * stops at the first invalid signature, which `authorOf` has to verify again. In a browser, it does nothing.
+ *
+ * @param isWanted - returns false for a record that needn't be verified
+ */
+export async function verifyInThreads (
+  records: readonly Uint8Array[],
+  partition: StreamId,
+  isWanted: (data: Uint8Array, signature: RecordSignature) => boolean
+): Promise<void> {
+  const verify = isSignedByInThread
+  if (verify == null) {
+    return
+  }
+  let next = 0
+  const verifyNext = async (): Promise<void> => {
+    while (next < records.length) {
+      const data = records[next++]!
+      const signature = signatureOfRecord(data)
+      if (signature == null || !isWanted(data, signature)) {
+        continue
+      }
+      const { author, text, at } = signature
+      const key = fingerprintOfRecord(data) + partition
+      if (wasVerified(key) || await verify(author, bytesToSign(data, at, partition), fromBase64Url(text))) {
+        noteVerified(key)
+      } else {
+        next = records.length
+      }
+    }
+  }
+
+  await Promise.all(Array.from({ length: IN_THREADS_MAX }, verifyNext))
+}
+
+function wasVerified (key: string): boolean {
+  return verified.newer.has(key) || verified.older.has(key)
+}
+
+function noteVerified (key: string): void {
+  verified.newer.add(key)
+  if (verified.newer.size >= VERIFIED_MAX / 2) {
+    verified.older = verified.newer
+    verified.newer = new Set()
+  }
 }
 
 /** Returns true if a block with this timestamp may have this signature. */

@@ -4,6 +4,7 @@ import { nextTurn } from '../../base/clock.js'
 import { RejectedRecordError } from '../../base/errors.js'
 import { warn } from '../../base/warn.js'
 import { authorOf, fingerprintOfRecord, isTimely, ownNameOf, signatureOfRecord } from '../../chain/index.js'
+import { verifyInThreads } from '../../chain/records/record-signature.js'
 import { mayCount, RepeatFinder } from './repeat-finder.js'
 import { needsRecords } from './signing.js'
 import type { RejectionReason } from '../../base/errors.js'
@@ -15,6 +16,10 @@ import type { PastRecords, Sighting } from './repeat-finder.js'
 
 /** After so many records, which take several milliseconds to verify, the process does its other work. */
 const RECORDS_PER_TURN = 64
+/** So many records are verified in other threads before they are judged. */
+const RECORDS_AHEAD = 1024
+/** Fewer records are verified sooner than another thread would wake up. */
+const RECORDS_AHEAD_MIN = 8
 const WARNED_MAX = 1024
 
 /** the partitions for which a rejected record has caused a warning */
@@ -63,6 +68,10 @@ export class AuthorCheck {
     const signed: Sighting[] = []
     const erasers = new Map<string, Timestamp>()
     for (const [index, block] of blocks.entries()) {
+      if (index % RECORDS_AHEAD === 0 && blocks.length - index >= RECORDS_AHEAD_MIN) {
+        await this.#verifyAhead(blocks.slice(index, index + RECORDS_AHEAD))
+        signal.throwIfAborted()
+      }
       const verdict = this.#judge(block)
       if (typeof verdict === 'string') {
         reasons.set(block.height, verdict)
@@ -176,6 +185,13 @@ export class AuthorCheck {
     known.set(peer, until)
 
     return timestamp <= until
+  }
+
+  /** The threads decide nothing. They only spare `#judge` the work for the signatures that are valid. */
+  async #verifyAhead (blocks: readonly StreamBlock[]): Promise<void> {
+    const records = blocks.map(({ data }) => data)
+
+    await verifyInThreads(records, this.#past.id, (data, signature) => mayCount(data, signature, this.#authors))
   }
 
   /** The tombstone of an erasure passes with any author, whose permission the caller still has to check. */

@@ -91,6 +91,7 @@ export const EVENTS = [
   'automatic compactions',
   'false compactions',
   'missed deletes',
+  'reads by key',
   'archived copies deleted',
   'objects deleted'
 ] as const

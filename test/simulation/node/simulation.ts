@@ -24,6 +24,7 @@ import { Faults } from './faults.js'
 import { Health, isDamaged, isHalfCopied, pathOf, stateOf } from './health.js'
 import { whatIsWrong } from './history.js'
 import { Invariants } from './invariants.js'
+import { KeyReadSimulation } from './key-read-simulation.js'
 import { OPERATOR, peerIdOf } from './keys.js'
 import { Machine, oneOf } from './machine.js'
 import { BLACKOUTS, DAMAGED_ENDS, ERASURES, FLOWS, MOVES, profileOf, RESTARTS, ROLLBACKS } from './profile.js'
@@ -37,6 +38,7 @@ import { misjudge } from './misjudge.js'
 import { GrowthSimulation } from './growth-simulation.js'
 import { GROWTH_MISTAKES } from './misgrow.js'
 import { RECOVERY_MISTAKES } from './misrecover.js'
+import { VOUCHING_MISTAKES } from './misvouch.js'
 import { RecoverySimulation } from './recovery-simulation.js'
 import { SimOperator } from './operator.js'
 import { SimNetwork } from './sim-network.js'
@@ -84,6 +86,8 @@ const TRANSACTIONS_EVERY = 20
 const COMPACTIONS_EVERY = 20
 /** one of so many seeds keeps starting Kafka producers */
 const PRODUCERS_EVERY = 20
+/** one of so many seeds reads a key with wrong hints about the master */
+const KEY_READS_EVERY = 20
 /** one of so many seeds has an archive */
 const ARCHIVES_EVERY = 20
 
@@ -810,6 +814,13 @@ export async function simulateNodes (
       : broken.some(mistake => ARCHIVE_MISTAKES.includes(mistake))
   ) {
     return await new ArchiveSimulation(seed, trace, broken).run()
+  }
+  if (
+    broken == null || broken.length === 0
+      ? seed % KEY_READS_EVERY === 15
+      : broken.some(mistake => VOUCHING_MISTAKES.includes(mistake))
+  ) {
+    return await new KeyReadSimulation(seed, trace, broken).run()
   }
   if ((broken == null || broken.length === 0) && seed % TRANSACTIONS_EVERY === TRANSACTIONS_EVERY - 4) {
     const turn = Math.floor(seed / TRANSACTIONS_EVERY)

@@ -79,8 +79,8 @@ export interface SimMachine {
  * should hold it, without asking whether they do; one that trims by its clock, whatever the others' say; a pipeline
  * that each process runs under another name; nodes that believe a folder which was restored from a snapshot; nodes that
  * want one that drains, or count on one that was removed, or begin with the members of their first day; clients that
- * take one node's word; nodes that take a slow one for dead; and what `misjudge.ts`, `misrecover.ts` and
- * `misarchive.ts` have.
+ * take one node's word; nodes that take a slow one for dead; and what `misjudge.ts`, `misrecover.ts`,
+ * `misvouch.ts` and `misarchive.ts` have.
  */
 export type BrokenNode =
   'same-boot' |
@@ -121,6 +121,9 @@ export type BrokenNode =
   'unvoted-seal' |
   'early-tombstone' |
   'unerased-copy' |
+  'unawaited-log' |
+  'vouched-in-doubt' |
+  'vouched-after-seal' |
   'unrecorded-deletion' |
   'early-deletion' |
   'unchecked-deletion' |

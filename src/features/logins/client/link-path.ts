@@ -15,10 +15,13 @@ export interface LinkOptions {
    * expiry, at most a day from now: a Date, microseconds since 1970, or text such as `15min`
    * @default an hour from now
    */
-  readonly until?: Date | Timestamp | string | undefined
+  readonly until?: Date | Timestamp | string
 }
 
-const LINK_OPTIONS = new Options('link', { until: futureTime } satisfies OptionTable<LinkOptions>)
+const LINK_OPTIONS = new Options(
+  'link',
+  { until: futureTime.notUndefined('let the link last for an hour') } satisfies OptionTable<LinkOptions>
+)
 /** A URL's path can't have the other keys, because browsers resolve dots, and escapes are UTF-8. */
 const keyInPath = custom<string>(
   'text other than "", "." and ".."',

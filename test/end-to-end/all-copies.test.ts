@@ -177,6 +177,13 @@ describe('erasing a record', () => {
       read: async () => await textOf('chat')
     },
     'maps of files': { read: async () => await catenary('read orders --limit 1 --json') },
+    'recently found records': {
+      copy: async () => {
+        const carts = await client.createStream('carts', { keyIndex: true, ...SMALL })
+        await carts.append({ key: 'ada', value: MARKER }, { ack: 'all' })
+      },
+      read: async () => await catenary('read carts --record-key ada')
+    },
     "the Kafka gateway's cache": { read: readWithKafka },
     "the HTTP API's recent pages": {
       // A live reader stays until the end of the test, so that the node keeps following the stream.
@@ -385,12 +392,26 @@ describe('erasing a record', () => {
     await catenary('stream erase parcels --record-key ada --now --no-tombstone')
     await catenary('stream erase users --record-key ada --now')
     await catenary('stream erase answers --record-key ada --now')
+    await catenary('stream erase carts --record-key ada --now --no-tombstone')
     await catenary('stream erase hooks --record-key ada --now')
     await catenary('stream erase notes --record-key ada --now')
     await catenary('stream erase letters --record-key ada --now')
     await catenary('stream erase trail --record-key ada --now --no-tombstone')
     await Promise.all(
-      ['orders', 'chat', 'answers', 'parcels', 'users', 'hooks', 'notes', 'letters', 'trail', 'invoices', 'orders.dead']
+      [
+        'orders',
+        'chat',
+        'carts',
+        'answers',
+        'parcels',
+        'users',
+        'hooks',
+        'notes',
+        'letters',
+        'trail',
+        'invoices',
+        'orders.dead'
+      ]
         .map(
           async name => {
             await erasedInCluster(await client.openStream(name))

@@ -27,7 +27,9 @@ const RETRIED: readonly number[] = [
   NETWORK_EXCEPTION,
   KAFKA.notEnoughReplicas,
   NOT_ENOUGH_REPLICAS_AFTER_APPEND,
-  KAFKA.kafkaStorageError
+  KAFKA.kafkaStorageError,
+  // As in Kafka, a leader whose clock is over an hour behind refuses each batch. The fault ends, so it is sent again.
+  KAFKA.invalidTimestamp
 ]
 
 /** the message of a leader that has no evidence that a batch is new, and therefore keeps refusing it */

@@ -41,6 +41,10 @@ const options = scriptArguments(
         )
       )
       .option('seconds', numberOption({ min: 0.001, max: 100_000 }, `length of a run [default: ${SECONDS}]`))
+      .option('round-trip-ms', {
+        ...numberOption({ min: 0, max: 500 }, 'delays the connections in commands, readers, catch-up and signatures'),
+        default: 0
+      })
       .option('peers', { type: 'boolean', default: true, describe: 'measure the peers that are installed, too' })
       .option('scraped', {
         type: 'boolean',
@@ -61,7 +65,7 @@ if (unknown.length > 0) {
   process.exit(2)
 }
 
-const { quick, json } = options
+const { quick, json, roundTripMs } = options
 const runs = options.runs ?? (quick ? QUICK_RUNS : RUNS)
 const seconds = options.seconds ?? (quick ? QUICK_SECONDS : SECONDS)
 const cases = CASES.filter(({ name, onlyByName }) => names.length > 0 ? names.includes(name) : onlyByName !== true)
@@ -114,7 +118,7 @@ async function measure (): Promise<void> {
     }
     const caseMs = performance.now()
     try {
-      await some.run({ quick, isNamed: names.length > 0, runs, seconds, report, fleet })
+      await some.run({ quick, isNamed: names.length > 0, runs, seconds, roundTripMs, report, fleet })
     } catch (err) {
       report.fail(`${some.name} broke off: ${(err as Error).stack ?? String(err)}`)
       await fleet.stop()

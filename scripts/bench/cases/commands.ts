@@ -1,57 +1,51 @@
-import { fork } from 'node:child_process'
-import { once } from 'node:events'
-import { mkdtemp, rm } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
-import { join, resolve } from 'node:path'
+import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { Postgres } from '../../../test/faults/postgres.js'
 import { npmPackage } from '../../checks/kafka-logins/programs.js'
-import { BUILD_BEFORE, SELF } from '../harness/figure.js'
+import { withBuilds } from '../harness/builds.js'
 import { inRounds } from '../harness/rounds.js'
-import { besideBuild } from '../peers/index.js'
-import type { ChildProcess } from 'node:child_process'
+import { OrderedProcess } from '../load/ordered-process.js'
+import type { StopLater } from '../harness/builds.js'
 import type { BenchCase, BenchContext } from '../harness/case.js'
-import type { CommandOrder, CommandTarget } from '../load/command-worker.js'
-import type { CatenaryTarget } from '../peers/catenary.js'
+import type { CommandOrder, CommandOrders, CommandTarget } from '../load/command-worker.js'
 
+const WORKER = new URL('../load/command-worker.js', import.meta.url)
 const EMMETT_VERSION = '0.42.0'
 const EMMETT = `Emmett ${EMMETT_VERSION} on PostgreSQL`
 const PROCESSES = 4
-const ROOT = join(import.meta.dirname, '../../../..')
 
 interface CommandLoad extends Omit<CommandOrder, 'seconds'> {
   readonly setting: string
   readonly processes: number
 }
 
-const ONE_PROCESS = '64 concurrent commands of one process'
-const PLAIN = '64 concurrent plain appends'
+const ALONE = { processes: 1, connections: 1, callers: 1 }
+const SHARED = { processes: 1, connections: 1, callers: 64 }
+/** No two commands can share a request, as if each came from a process of its own. */
+const UNSHARED = { processes: 2, connections: 8, callers: 1 }
 const LOADS: readonly CommandLoad[] = [
-  { setting: ONE_PROCESS, kind: 'ifHeight', processes: 1, callers: 64 },
+  { setting: '64 concurrent commands of one process', kind: 'command', ...SHARED },
   {
     setting: '64 concurrent commands of four processes',
-    kind: 'ifHeight',
+    kind: 'command',
     processes: PROCESSES,
+    connections: 1,
     callers: 64 / PROCESSES
   },
-  { setting: 'one command at a time', kind: 'ifHeight', processes: 1, callers: 1 },
-  {
-    setting: '64 concurrent commands with ifNone over two entities',
-    kind: 'ifNone',
-    processes: 1,
-    callers: 64
-  },
-  { setting: PLAIN, kind: 'plain', processes: 1, callers: 64 },
-  {
-    setting: '64 concurrent conditional appends',
-    kind: 'ifAbsent',
-    processes: 1,
-    callers: 64
-  }
+  { setting: '16 connections with one command each', kind: 'command', ...UNSHARED },
+  { setting: '16 connections with remembered versions', kind: 'remembered', ...UNSHARED },
+  { setting: 'one command at a time', kind: 'command', ...ALONE },
+  { setting: 'one command at a time, for a random older entity', kind: 'older', ...ALONE },
+  { setting: 'one command at a time, with a remembered version', kind: 'remembered', ...ALONE },
+  { setting: 'one command at a time, with an outdated version', kind: 'outdated', ...ALONE },
+  { setting: 'one read of five events at a time', kind: 'read', ...ALONE },
+  { setting: 'one plain append at a time', kind: 'plain', ...ALONE },
+  { setting: '64 concurrent commands with ifNone over two entities', kind: 'ifNone', ...SHARED },
+  { setting: '64 concurrent plain appends', kind: 'plain', ...SHARED },
+  { setting: '64 concurrent conditional appends', kind: 'ifAbsent', ...SHARED }
 ]
 
-/** the functions that stop what was started, in the order of the starts */
-type Cleanups = Array<() => unknown>
+type Service = ReadonlyArray<OrderedProcess<CommandOrders>>
 
 export const commands: BenchCase = {
   name: 'commands',
@@ -59,106 +53,68 @@ export const commands: BenchCase = {
   onlyByName: true,
 
   async run (context) {
-    const cleanups: Cleanups = []
-    try {
-      const services = new Map([[SELF, await startBuild(ROOT, cleanups)]])
-      const emmett = await startEmmett(cleanups)
-      if (emmett == null) {
-        context.report.note('Emmett is left out, because PostgreSQL is not installed: apt-get install postgresql')
-      } else {
-        services.set(EMMETT, emmett)
-        context.report.note(
-          'PostgreSQL has its defaults, one copy and a Unix socket. Catenary has three copies and TLS'
-        )
+    const { report, roundTripMs } = context
+    await withBuilds(context, async (builds, stopLater) => {
+      const services = new Map<string, Service>()
+      for (const { subject, target, execArgv } of builds) {
+        services.set(subject, await startService(target, execArgv, stopLater))
       }
-      const before = process.env['CATENARY_BEFORE']
-      if (before != null) {
-        services.set(BUILD_BEFORE, await startBuild(before, cleanups))
+      const emmett = roundTripMs > 0 ? undefined : await startEmmett(stopLater)
+      if (emmett != null) {
+        services.set(EMMETT, emmett)
+        report.note('PostgreSQL has its defaults, one copy and a Unix socket. Catenary has three copies and TLS')
+      } else if (roundTripMs > 0) {
+        report.note(`Each round trip takes ${roundTripMs} ms. Emmett is left out, because it can't be delayed`)
+      } else {
+        report.note('Emmett is left out, because PostgreSQL is not installed: apt-get install postgresql')
       }
       await measureCommands(context, services)
-    } finally {
-      for (const cleanup of cleanups.reverse()) {
-        await cleanup()
-      }
-    }
+    })
   }
 }
 
 /** @param services - the client processes of each subject */
 async function measureCommands (
   { runs, seconds, report }: BenchContext,
-  services: ReadonlyMap<string, readonly ChildProcess[]>
+  services: ReadonlyMap<string, Service>
 ): Promise<void> {
-  const turns = LOADS.flatMap(load => {
-    const subjects = load.kind === 'ifHeight' ? [...services.keys()] : [SELF]
-    return subjects.map(subject => ({ ...load, subject }))
-  })
+  const turns = LOADS.flatMap(load => [...services.keys()].map(subject => ({ load, subject })))
+    .filter(({ load, subject }) => load.kind !== 'ifNone' || subject !== EMMETT)
   // The warm-up is long, because code that runs once for 64 commands is compiled late.
-  const rates = await inRounds(turns, { runs, seconds, warmUpSeconds: 4 * seconds }, async (turn, seconds) => {
-    const order: CommandOrder = { kind: turn.kind, callers: turn.callers, seconds }
-    const workers = services.get(turn.subject)!.slice(0, turn.processes)
-    workers.forEach(worker => worker.send(order))
-    return (await Promise.all(workers.map(answerOf))).reduce((sum, rate) => sum + rate)
+  const rounds = { runs, seconds, warmUpSeconds: 2 * seconds }
+  const rates = await inRounds(turns, rounds, async ({ load, subject }, seconds) => {
+    const workers = services.get(subject)!.slice(0, load.processes)
+    const rates = await Promise.all(workers.map(async worker => await worker.call('run', { ...load, seconds })))
+    return rates.reduce((sum, rate) => sum + rate)
   })
 
-  for (const [index, { setting, subject, callers }] of turns.entries()) {
-    const figure = callers === 1
+  for (const [index, { load: { setting, connections, callers }, subject }] of turns.entries()) {
+    const figure = connections * callers === 1
       ? { unit: 'ms each', runs: rates[index]!.map(rate => 1000 / rate) }
       : { unit: 'per second', runs: rates[index]! }
     report.add({ case: 'commands', setting, subject, ...figure })
   }
 }
 
-/** Starts three nodes and the clients of the build in a folder. */
-async function startBuild (folder: string, cleanups: Cleanups): Promise<ChildProcess[]> {
-  const data = await mkdtemp(join(tmpdir(), 'catenary-bench-'))
-  cleanups.push(async () => await rm(data, { recursive: true }))
-  const [, build] = await besideBuild(folder)
-  const running = await build!.start(3, data)
-  cleanups.push(async () => await running.stop())
-  const module = pathToFileURL(resolve(folder, 'dist/src/bin/index.js')).href
-
-  return await startWorkers({ module, peers: (running.target as CatenaryTarget).peers }, cleanups)
-}
-
-async function startEmmett (cleanups: Cleanups): Promise<ChildProcess[] | undefined> {
+async function startEmmett (stopLater: StopLater): Promise<Service | undefined> {
   const postgres = await Postgres.start()
   if (postgres == null) {
     return undefined
   }
-  cleanups.push(async () => await postgres.stop())
+  stopLater(postgres)
   const folder = npmPackage('@event-driven-io/emmett-postgresql', EMMETT_VERSION)
+  const module = pathToFileURL(join(folder, 'dist/index.js')).href
   const { PGHOST, PGUSER, PGDATABASE } = postgres.env
   const connectionString = `postgresql://${PGUSER}@${encodeURIComponent(PGHOST!)}/${PGDATABASE}`
 
-  return await startWorkers({ module: pathToFileURL(join(folder, 'dist/index.js')).href, connectionString }, cleanups)
+  return await startService({ kind: 'emmett', module, connectionString }, [], stopLater)
 }
 
-async function startWorkers (target: CommandTarget, cleanups: Cleanups): Promise<ChildProcess[]> {
+async function startService (target: CommandTarget, execArgv: string[], stopLater: StopLater): Promise<Service> {
   const workers = []
   while (workers.length < PROCESSES) {
-    const worker = fork(new URL('../load/command-worker.js', import.meta.url), [JSON.stringify(target)])
-    const exited = once(worker, 'exit')
-    cleanups.push(async () => {
-      if (worker.connected) {
-        worker.disconnect()
-      }
-      await exited
-    })
-    await answerOf(worker)
-    workers.push(worker)
+    workers.push(stopLater(await OrderedProcess.start<CommandOrders>(WORKER, target, execArgv)))
   }
 
   return workers
-}
-
-async function answerOf (worker: ChildProcess): Promise<number> {
-  const answer = Promise.withResolvers<number>()
-  const onExit = (): void => answer.reject(new Error('A client process has ended. Its error is printed above'))
-  worker.once('exit', onExit).once('message', rate => answer.resolve(rate as number))
-  try {
-    return await answer.promise
-  } finally {
-    worker.off('exit', onExit)
-  }
 }

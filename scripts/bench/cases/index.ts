@@ -1,6 +1,7 @@
 /** All cases, in the order in which they run. Cases that need the same clusters follow each other. */
 import { append } from './append.js'
 import { archive } from './archive.js'
+import { catchUp } from './catch-up.js'
 import { commands } from './commands.js'
 import { compaction } from './compaction.js'
 import { directory } from './directory.js'
@@ -15,6 +16,7 @@ import { selectors } from './selectors.js'
 import { partitions } from './partitions.js'
 import { pipelines } from './pipelines.js'
 import { read } from './read.js'
+import { readers } from './readers.js'
 import { share } from './share.js'
 import { staged, transactions } from './transactions.js'
 import type { BenchCase } from '../harness/case.js'
@@ -29,6 +31,8 @@ export const CASES: readonly BenchCase[] = [
   keys,
   selectors,
   commands,
+  readers,
+  catchUp,
   http,
   ids,
   signatures,

@@ -18,6 +18,9 @@ const READ_MS = 30_000
 /** until the producer has started, and its first quarter of records has passed */
 const KILL_AFTER_MS = 8_000
 
+/** The size of the batches matters more than that of the records, so the rows with larger records share it. */
+const BULK_BATCH_BYTES = 256 * 1024
+
 const SMALL = { partitions: 6, size: 100 }
 const STEADY = { size: 100, records: 100_000, rate: 5_000, hasKeys: true }
 
@@ -49,8 +52,8 @@ const ROWS: readonly Row[] = [
   rate('100 B, acks=1', { ...SMALL, acks: '1', records: 3_000_000 }),
   rate('100 B', { ...SMALL, records: 3_000_000 }),
   { setting: 'read 100 B', unit: 'records/s', measure: read },
-  rate('1 KiB', { partitions: 6, size: 1024, records: 300_000, batch: 131_072 }),
-  rate('16 KiB', { partitions: 6, size: 16_384, records: 25_000, batch: 262_144 }),
+  rate('1 KiB', { partitions: 6, size: 1024, records: 300_000, batch: BULK_BATCH_BYTES }),
+  rate('16 KiB', { partitions: 6, size: 16_384, records: 25_000, batch: BULK_BATCH_BYTES }),
   {
     setting: 'from producer to consumer, one record at a time',
     unit: 'ms, mean',
@@ -133,7 +136,7 @@ async function warmUp ({ isSlowToFlush }: System, tools: KafkaTools, share: numb
   const loads = [
     isSlowToFlush === true ? { ...SMALL, records: 3_000_000 } : { ...SMALL, records: 4_000_000, batch: 4096 },
     { ...STEADY, partitions: 6, records: 150_000 },
-    { partitions: 6, size: 1024, records: 100_000, batch: 131_072 }
+    { partitions: 6, size: 1024, records: 100_000, batch: BULK_BATCH_BYTES }
   ]
   for (const [index, load] of loads.entries()) {
     await write({ tools, topic: `warm-up-${index}`, share }, load, 'perSecond')

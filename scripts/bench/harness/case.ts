@@ -20,6 +20,8 @@ export interface BenchContext {
   readonly runs: number
   /** length of one run in seconds */
   readonly seconds: number
+  /** the round trip that is emulated in the cases that compare builds, in ms; 0 for none */
+  readonly roundTripMs: number
   readonly report: Report
   /** Catenary and its peers, as running clusters */
   readonly fleet: Fleet

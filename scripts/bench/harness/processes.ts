@@ -1,4 +1,5 @@
 /** Reads the kernel's statistics of processes: CPU time, memory, bytes read from disk. Linux only. */
+import { readFileSync } from 'node:fs'
 import { readdir, readFile } from 'node:fs/promises'
 import { constants, setPriority } from 'node:os'
 import { setTimeout as delay } from 'node:timers/promises'
@@ -34,6 +35,11 @@ export function cpuSecondsIn (stat: string): number {
 /** Returns the CPU time of a process since its start, in seconds. */
 export async function cpuSecondsOfProcess (pid: number): Promise<number> {
   return cpuSecondsIn(await readFile(`/proc/${pid}/stat`, 'utf8'))
+}
+
+/** Returns the CPU time of this process's main thread since its start, in ms. */
+export function mainThreadMs (): number {
+  return Number(readFileSync('/proc/self/schedstat', 'latin1').split(' ')[0]) / 1e6
 }
 
 /** Lets all threads of a process yield to other processes, as if it ran on another machine. */

@@ -1,4 +1,4 @@
-/** Starts the three servers of each system. They run until this process ends. */
+/** Starts the three servers of each system. They run until this process ends, at the latest. */
 import { execFileSync } from 'node:child_process'
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -29,7 +29,12 @@ export interface TimedServers {
 }
 
 /** Starts the bundled build of a checkout, which is the code that users run. */
-export async function catenaryServers (folder: string, checkout: string, execArgv: string[]): Promise<TimedServers> {
+export async function catenaryServers (
+  folder: string,
+  checkout: string,
+  execArgv: string[],
+  nodeFlags: readonly string[] = []
+): Promise<TimedServers & { readonly target: BuildTarget, stop(): Promise<void> }> {
   const bin = join(checkout, 'dist/src/bin')
   const { CLUSTER_FILE, initCluster, nodeFolder } = await import(join(bin, 'node.js')) as typeof NodeLibrary
   const ports = await freePorts(SERVERS)
@@ -38,16 +43,22 @@ export async function catenaryServers (folder: string, checkout: string, execArg
 
   const common = [...execArgv, join(bin, 'catenary.js'), 'node', '--cluster', join(folder, CLUSTER_FILE)]
   const nodes = await Promise.all(kafkaPorts.map(async (kafkaPort, index) => {
-    const args = [...common, '--data', nodeFolder(folder, index), '--kafka', String(kafkaPort)]
+    const args = [...common, '--data', nodeFolder(folder, index), '--kafka', String(kafkaPort), ...nodeFlags]
     const logFile = join(folder, `${index}.log`)
     const server = await ServerProcess.start({ command: process.execPath, args, logFile })
     await server.until('it served', async () => (await servedAddresses(logFile)).length > 0)
 
-    return { pid: server.pid, addresses: await servedAddresses(logFile) }
+    return { server, addresses: await servedAddresses(logFile) }
   }))
   const peers = nodes.flatMap(({ addresses }) => addresses)
 
-  return { target: { kind: 'catenary', checkout, peers, kafkaPorts }, pids: nodes.map(({ pid }) => pid) }
+  return {
+    target: { kind: 'catenary', checkout, peers, kafkaPorts },
+    pids: nodes.map(({ server }) => server.pid),
+    async stop () {
+      await Promise.all(nodes.map(async ({ server }) => await server.stop('SIGKILL')))
+    }
+  }
 }
 
 async function servedAddresses (logFile: string): Promise<string[]> {

@@ -3,57 +3,133 @@
  * with the expected version. Each caller has entities of its own, so that no command conflicts with another.
  */
 import { randomUUID } from 'node:crypto'
-import type * as Catenary from '../../../src/api/index.js'
+import { openCatenaryStore, openEmmettStore } from './event-stores.js'
+import { serveOrders } from './ordered-process.js'
+import type { RunningBuild } from '../harness/builds.js'
+import type { EmmettTarget, EventStore, Version } from './event-stores.js'
 
 /** An entity gets so many events, and then its caller begins the next one. */
 const EVENTS_PER_ENTITY = 10
-/** With its key and its header, a record has about 300 bytes. */
-const EVENT = { type: 'ItemAdded', data: { note: 'x'.repeat(170) } }
+/** the entities of the kind `older`, and the events with which they and those of the kind `read` begin */
+const OLDER_ENTITIES = 2_000
+const FIRST_EVENTS = 5
+const CREATED_AT_ONCE = 50
 
-/** `module` is the URL of the library. */
-export type CommandTarget =
-  | { readonly module: string, readonly connectionString: string }
-  | { readonly module: string, readonly peers: readonly string[] }
+export type CommandTarget = RunningBuild['target'] | EmmettTarget
+export type CommandOrders = typeof orders
 
 export interface CommandOrder {
-  /** `ifHeight` and `ifNone` are commands. `ifAbsent` and `plain` only append. Emmett only runs `ifHeight` */
-  readonly kind: 'ifHeight' | 'ifNone' | 'ifAbsent' | 'plain'
+  readonly kind: keyof typeof KINDS
+  readonly connections: number
+  /** the concurrent callers of each connection */
   readonly callers: number
   readonly seconds: number
 }
 
-/** Runs a caller's command with this number, from 0. */
-type CommandHandler = (caller: string, number: number) => Promise<unknown>
+/** Runs a caller's operation with this number, from 0. */
+type Operation = (number: number) => Promise<unknown>
 
-interface EmmettStore {
-  readStream(name: string): Promise<{ events: unknown[], currentStreamVersion: bigint }>
-  appendToStream(name: string, events: unknown[], options: { expectedStreamVersion: bigint }): Promise<unknown>
+interface Entity {
+  readonly key: string
+  events: number
 }
 
-const target = JSON.parse(process.argv[2]!) as CommandTarget
-process.on('disconnect', () => process.exit())
-const handlerOf = 'peers' in target
-  ? await openCatenary(target.module, target.peers)
-  : await openEmmett(target.module, target.connectionString)
-process.on('message', (order: CommandOrder) => {
-  void rateOf(order).then(rate => process.send!(rate))
-})
-process.send!(0)
+/** Each kind prepares the operations of one caller. */
+const KINDS = {
+  plain: async (store, caller) => async number => await store.append(`${caller}-${number}`),
+  ifAbsent: async (store, caller) => async number => await store.appendIf(`${caller}-${number}`, undefined),
+  command: async (store, caller) => async number =>
+    await command(store, entityOf(caller, number), number % EVENTS_PER_ENTITY),
 
-/** Returns the commands per second. */
-async function rateOf ({ kind, callers, seconds }: CommandOrder): Promise<number> {
-  const handle = await handlerOf(kind)
-  const beganMs = performance.now()
-  let commands = 0
-  await Promise.all(Array.from({ length: callers }, async () => {
-    const caller = randomUUID()
-    for (let number = 0; performance.now() < beganMs + seconds * 1000; number++) {
-      await handle(caller, number)
-      commands++
+  async read (store) {
+    const { key } = await createEntity(store)
+    return async () => await store.load(key)
+  },
+
+  async older (store) {
+    while (older.length < OLDER_ENTITIES) {
+      older.push(...await Promise.all(Array.from({ length: CREATED_AT_ONCE }, async () => await createEntity(store))))
     }
-  }))
+    return async () => {
+      const entity = older[Math.floor(Math.random() * older.length)]!
+      await command(store, entity.key, entity.events++)
+    }
+  },
 
-  return commands * 1000 / (performance.now() - beganMs)
+  async remembered (store, caller) {
+    let version: Version
+    return async number => {
+      version = await store.appendIf(entityOf(caller, number), number % EVENTS_PER_ENTITY === 0 ? undefined : version)
+    }
+  },
+
+  /** An append is refused, and then the command reads and appends. */
+  outdated: async (store, caller) => async number => {
+    const key = entityOf(caller, number)
+    if (number % EVENTS_PER_ENTITY === 0) {
+      await store.appendIf(key, undefined)
+    }
+    await store.appendIf(key, undefined).catch(store.ignoreConflict)
+    await command(store, key, 1 + number % EVENTS_PER_ENTITY)
+  },
+
+  ifNone: async (store, caller) => async number => {
+    // The customer changes halfway through each order, so that the two histories differ.
+    const shifted = number + EVENTS_PER_ENTITY / 2
+    const events = await store.commandOnBoth!(entityOf(caller, number), entityOf(caller, shifted))
+    checkHistory(events, Math.max(number % EVENTS_PER_ENTITY, Math.min(number, shifted % EVENTS_PER_ENTITY)))
+  }
+} satisfies Record<string, (store: EventStore, caller: string) => Promise<Operation>>
+
+const target = JSON.parse(process.argv[2]!) as CommandTarget
+const older: Entity[] = []
+const stores = [await openStore()]
+
+const orders = {
+  /** Returns the operations per second. */
+  async run ({ kind, connections, callers, seconds }: CommandOrder): Promise<number> {
+    while (stores.length < connections) {
+      // Emmett's store has a pool of ten connections.
+      stores.push(target.kind === 'emmett' ? stores[0]! : await openStore())
+    }
+    const operations: Operation[] = []
+    while (operations.length < connections * callers) {
+      operations.push(await KINDS[kind](stores[operations.length % connections]!, randomUUID()))
+    }
+
+    const beganMs = performance.now()
+    let count = 0
+    await Promise.all(operations.map(async operation => {
+      for (let number = 0; performance.now() < beganMs + seconds * 1000; number++) {
+        await operation(number)
+        count++
+      }
+    }))
+
+    return count * 1000 / (performance.now() - beganMs)
+  }
+}
+
+serveOrders(orders)
+
+async function openStore (): Promise<EventStore> {
+  return target.kind === 'emmett' ? await openEmmettStore(target) : await openCatenaryStore(target)
+}
+
+async function command (store: EventStore, key: string, expectedEvents: number): Promise<void> {
+  const { events, version } = await store.load(key)
+  checkHistory(events, expectedEvents)
+  await store.appendIf(key, version)
+}
+
+async function createEntity (store: EventStore): Promise<Entity> {
+  const key = randomUUID()
+  let version: Version
+  for (let count = 0; count < FIRST_EVENTS; count++) {
+    version = await store.appendIf(key, version)
+  }
+
+  return { key, events: FIRST_EVENTS }
 }
 
 function entityOf (caller: string, number: number): string {
@@ -63,74 +139,5 @@ function entityOf (caller: string, number: number): string {
 function checkHistory (events: number, expected: number): void {
   if (events !== expected) {
     throw new Error(`A read has returned ${events} events instead of ${expected}`)
-  }
-}
-
-async function openEmmett (module: string, connectionString: string): Promise<() => Promise<CommandHandler>> {
-  const emmett = await import(module) as { getPostgreSQLEventStore(connectionString: string): EmmettStore }
-  const store = emmett.getPostgreSQLEventStore(connectionString)
-  await store.readStream('order-0') // The first call creates the tables.
-
-  return async () => async (caller, number) => {
-    const name = `order-${entityOf(caller, number)}`
-    const { events, currentStreamVersion } = await store.readStream(name)
-    checkHistory(events.length, number % EVENTS_PER_ENTITY)
-    await store.appendToStream(name, [EVENT], { expectedStreamVersion: currentStreamVersion })
-  }
-}
-
-async function openCatenary (
-  module: string,
-  peers: readonly string[]
-): Promise<(kind: CommandOrder['kind']) => Promise<CommandHandler>> {
-  const { connect } = await import(module) as typeof Catenary
-  const client = await connect({ peers })
-
-  return async kind => {
-    const settings = kind === 'ifNone' ? { indexedHeaders: ['customer'] } : {}
-    const stream = await client.createStream(kind.toLowerCase(), { keyIndex: true, ...settings }, { ifExists: 'open' })
-    return handlersOf(stream)[kind]
-  }
-}
-
-function handlersOf (stream: Catenary.Stream): Record<CommandOrder['kind'], CommandHandler> {
-  const recordOf = (key: string, customer: string): Catenary.RecordData => ({
-    key,
-    headers: { customer },
-    value: JSON.stringify(EVENT)
-  })
-  const load = async (history: AsyncIterable<Catenary.StreamBlock>): Promise<number[]> => {
-    const heights = []
-    for await (const event of history) {
-      event.json()
-      heights.push(event.height)
-    }
-    return heights
-  }
-
-  return {
-    plain: async (caller, number) => await stream.append(recordOf(`${caller}-${number}`, caller)),
-    ifAbsent: async (caller, number) =>
-      await stream.append(recordOf(`${caller}-${number}`, caller), { ifAbsent: true }),
-    async ifHeight (caller, number) {
-      const key = entityOf(caller, number)
-      const heights = await load(stream.stream({ key }))
-      checkHistory(heights.length, number % EVENTS_PER_ENTITY)
-      await stream.append(
-        recordOf(key, caller),
-        heights.length === 0 ? { ifAbsent: true } : { ifHeight: heights.at(-1)! }
-      )
-    },
-    async ifNone (caller, number) {
-      // The customer changes halfway through each order, so that the two histories differ.
-      const shifted = number + EVENTS_PER_ENTITY / 2
-      const key = entityOf(caller, number)
-      const customer = entityOf(caller, shifted)
-      const where = [{ key }, { headers: { customer } }]
-      const history = stream.stream({ where })
-      const heights = await load(history)
-      checkHistory(heights.length, Math.max(number % EVENTS_PER_ENTITY, Math.min(number, shifted % EVENTS_PER_ENTITY)))
-      await stream.append(recordOf(key, customer), { ifNone: { where, from: history.position } })
-    }
   }
 }

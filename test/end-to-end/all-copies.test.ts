@@ -195,7 +195,7 @@ describe('erasing a record', () => {
     "the HTTP API's states of keys": {
       copy: async () => {
         await client.createStream('answers', { keyIndex: true, ...SMALL })
-        const url = `http://127.0.0.1:${httpPorts[0]}/v1/stream/answers/ada`
+        const url = `http://127.0.0.1:${httpPorts[0]}/v1/stream/answers/eve`
         await fetch(url, { method: 'PUT' })
         await fetch(url, { method: 'POST', headers: { 'stream-closed': 'true', 'stream-seq': MARKER } })
       },
@@ -391,8 +391,8 @@ describe('erasing a record', () => {
     await catenary('stream erase orders --record-key ada --now --no-tombstone')
     await catenary('stream erase parcels --record-key ada --now --no-tombstone')
     await catenary('stream erase users --record-key ada --now')
-    await catenary('stream erase answers --record-key ada --now')
     await catenary('stream erase carts --record-key ada --now --no-tombstone')
+    await catenary('stream erase answers --record-key eve --now')
     await catenary('stream erase hooks --record-key ada --now')
     await catenary('stream erase notes --record-key ada --now')
     await catenary('stream erase letters --record-key ada --now')

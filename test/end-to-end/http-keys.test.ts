@@ -239,9 +239,10 @@ describe('a key at a path of its own', () => {
     const [stream, path] = await create()
     const master = cluster.indexOf((await stream.info()).master!.peerId)
     await http.put(path)
-    const writers = range(4).map(async () => {
+    const writers = range(16).map(async number => {
+      await cluster.sleep(number)
       let written = 0
-      while (written < 300 && (await nodes[master]!.post(path, '1')).status === 204) {
+      while (written < 100 && (await nodes[master]!.post(path, '1')).status === 204) {
         written++
       }
       return written
@@ -250,7 +251,7 @@ describe('a key at a path of its own', () => {
     succeeded(await nodes[(master + 1) % 3]!.post(path, '"last"', CLOSE))
     const counts = await Promise.all(writers)
 
-    expect(Math.max(...counts)).to.be.below(100)
+    expect(Math.max(...counts)).to.be.below(50)
     expect(JSON.parse(await textOf(path))).to.deep.equal([
       ...counts.flatMap(count => Array<number>(count).fill(1)),
       'last'

@@ -42,7 +42,8 @@ export class BodyFormat {
   encode (blocks: readonly StreamBlock[]): Uint8Array {
     const parts: Uint8Array[] = []
     const hidesStates = !this.hasEnvelopes && this.#settings.keyIndex === true
-    for (const block of hidesStates ? blocks.filter(one => !hasOnlyState(one)) : blocks) {
+    const shown = hidesStates ? blocks.filter(block => !hasOnlyState(block)) : blocks
+    for (const block of shown) {
       if (parts.length > 0) {
         parts.push(this.punctuation.separator)
       }

@@ -9,7 +9,7 @@ const GAP_APPENDS = 3
 /** An append that has waited for an election says nothing about what others need, so a gap is at most this, in ms. */
 const GAP_MS_MAX = 250
 /** A streak without a gap is long once it has this many appends, and has lasted this many ms. */
-export const STREAK = { appends: 16, ms: 120 }
+const STREAK = { appends: 16, ms: 120 }
 /** how long a key counts as shared after another node has written it, in ms */
 const SHARED_MS = 1_000
 

@@ -147,7 +147,7 @@ export class KeyWriter {
     }
   }
 
-  /** A request with an id is refused if its first attempt has closed the key, for example. Returns true for a repeat. */
+  /** Returns true for a repeat. Its first attempt may have caused its refusal, for example by closing the key. */
   async #answerIfRepeat (write: WaitingWrite, { status, reason }: KeyVerdict): Promise<boolean> {
     if (write.headers.id == null || reason == null || status === 413) {
       return false

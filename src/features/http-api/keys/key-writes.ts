@@ -1,5 +1,6 @@
 /** Answers PUT, POST and DELETE for a key. All of them are appends, so they need the permission `append`. */
-import { CatenaryError, InvalidArgumentError } from '../../../base/errors.js'
+import { withDeadline } from '../../../base/deadline.js'
+import { BusyError, CatenaryError, InvalidArgumentError } from '../../../base/errors.js'
 import { lruCache } from '../../../base/lru-cache.js'
 import { JSON_TYPE } from '../../../chain/records/media-type.js'
 import { HttpError } from '../problem.js'
@@ -26,6 +27,8 @@ import type { KeyOutcome } from './key-writer.js'
 const REMEMBERED_KEYS_MAX = 16_384
 /** the settings of a stream that the PUT of its first key creates */
 const SETTINGS_FOR_KEYS = { keyIndex: true, indexedHeaders: [PRODUCER_HEADER] }
+/** how long a read waits for the renewal of its key, in ms */
+const RENEWAL_WAIT_MS = 1_000
 const RENEWAL: KeyRequest = { kind: 'renew', headers: {}, values: [], hasEnvelopes: false }
 
 /** The key of a request whose caller may append to it. */
@@ -99,10 +102,12 @@ export class KeyWrites {
     await call.reply.send(status, headers)
   }
 
-  /** Renews a key's TTL for a reader. A stream that can't be written, such as a locked one, must still be readable. */
+  /** Renews a key's TTL for a reader. A stream that can't be written, such as a full one, must still be readable. */
   async renew (target: Target, key: ServedKey, signal: AbortSignal): Promise<void> {
+    const late = (): Error => new BusyError('The renewal continues without its reader')
     try {
-      await this.#write({ target, key }, RENEWAL, signal)
+      const writing = this.#write({ target, key }, RENEWAL, signal)
+      await withDeadline(this.#runtime.clock, RENEWAL_WAIT_MS, { late }, async () => await writing)
     } catch (err) {
       if (!(err instanceof CatenaryError)) {
         throw err

@@ -19,7 +19,7 @@ import type { ProducerHeaders } from '../write/write-headers.js'
 import type { KeyState } from './key-state.js'
 
 /** the maximum length of a key in a path, in bytes */
-export const PATH_KEY_BYTES_MAX = 1024
+const PATH_KEY_BYTES_MAX = 1024
 /** how many records a search asks for if it has to look at each of them */
 const SCANNED_RECORDS = 256
 

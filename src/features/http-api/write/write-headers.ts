@@ -11,7 +11,7 @@ import { checkAccepted } from './accepted.js'
 import type { Call } from '../call.js'
 
 /** the maximum length of `Stream-Seq`, in bytes */
-export const STREAM_SEQ_BYTES_MAX = 256
+const STREAM_SEQ_BYTES_MAX = 256
 /** A hash with this many characters has 132 bits. */
 const HASH_CHARACTERS = 22
 const TTL = /^(?:0|[1-9]\d{0,9})$/

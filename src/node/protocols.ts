@@ -104,6 +104,7 @@ export function createHub (options: ProtocolsOptions): ReplicateHub {
     claims: options.claims,
     shards,
     pressure: options.admission.pressure,
+    onReceived: bytes => options.admission.noteWritten(bytes),
     clock,
     onError: (err, peer) => {
       // the component that dials members already logs that they are unreachable

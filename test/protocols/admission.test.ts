@@ -347,6 +347,25 @@ describe('a node under pressure', () => {
       })
     }
 
+    for (const role of ['master', 'follower']) {
+      it(`sends a backlog faster than a bulk writer fills it, as a ${role}`, async () => {
+        const bytes = 512 * 1024
+        work(new Lane('reader'), 'piece', 1_000, 1, { ...LONG, bytes })
+        for (let count = 0; count < 100; count++) {
+          write()
+          if (role === 'master') {
+            ask(new Lane('bulk'), 'bulk', 1, { stream: 'y', bytes })
+          } else {
+            admission.noteWritten(bytes)
+          }
+          await finish(2)
+          await clock.advance(2)
+        }
+
+        expect(countOf('piece')).to.be.within(150, 300)
+      })
+    }
+
     it('cuts the rest of slices short if no append has ended for 12 ms, but not that of large blocks', async () => {
       ask(new Lane('a'), 'large', 1, LONG)
       write()

@@ -14,6 +14,8 @@ const PIECE_MS_MAX = 2_000
 const REST_MS_MIN = 1
 /** the longest rest, in ms */
 const REST_MS_MAX = 1_000
+/** the most time that `allow` can save up, in ms */
+const ALLOWED_MS_MAX = 8
 
 export interface Pace {
   /** the rest after a piece, as a multiple of the piece's time */
@@ -36,6 +38,8 @@ export class Pacer<Item> {
   /** what waits for the end of the rest, in the order of arrival */
   readonly #parked = new Set<Item>()
   #restEndMs = -Infinity
+  /** the time for which the next pieces may run without causing a rest */
+  #allowedMs = 0
   /** the number of pieces that have begun */
   #pieces = 0
   #disarm = (): void => {}
@@ -59,6 +63,11 @@ export class Pacer<Item> {
     }
   }
 
+  /** Lets later pieces run for this long without causing a rest, in ms. */
+  allow (ms: number): void {
+    this.#allowedMs = Math.min(ALLOWED_MS_MAX, this.#allowedMs + ms)
+  }
+
   /** Records that a piece begins. Returns the function to call at its end. */
   begin (): () => void {
     const beganMs = this.#clock.nowMs()
@@ -69,7 +78,9 @@ export class Pacer<Item> {
     return () => {
       if (piece === this.#pieces) {
         const tookMs = this.#clock.nowMs() - beganMs
-        const restMs = Math.min(REST_MS_MAX, this.pace.restFactor * tookMs)
+        const freeMs = Math.min(tookMs, this.#allowedMs)
+        const restMs = Math.min(REST_MS_MAX, this.pace.restFactor * (tookMs - freeMs))
+        this.#allowedMs -= freeMs
         this.#restEndMs = beganMs + tookMs + restMs + owedMs
         this.#arm()
       }

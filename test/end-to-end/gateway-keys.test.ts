@@ -65,7 +65,7 @@ describe('keys at a gateway', () => {
     const http = HttpClient.of(cluster, 0, key)
     const statuses = []
     for (const name of ['orders/0', 'orders/1', 'offers/0', 'offers/1', 'other/1']) {
-      statuses.push((await http.put(`stream/${name}`)).status)
+      statuses.push((await http.put(`stream/${encodeURIComponent(name)}`)).status)
     }
 
     const client = await cluster.connect(undefined, { privateKey })

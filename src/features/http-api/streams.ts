@@ -198,11 +198,9 @@ export class Streams {
     return head.descriptor.settings
   }
 
-  /** Returns true if a partition is compacted, or was in the past. */
-  hasCompaction (partition: StreamId): boolean {
-    const descriptor = this.#runtime.heads.of(partition)?.descriptor
-
-    return (descriptor?.compacted ?? descriptor?.settings.compact) != null
+  /** Returns true if a compaction has ever removed records of a partition, as far as this node knows. */
+  wasCompacted (partition: StreamId): boolean {
+    return this.#runtime.heads.of(partition)?.descriptor.compacted != null
   }
 
   async openPartition (id: StreamId): Promise<Partition> {

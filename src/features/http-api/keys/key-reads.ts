@@ -67,7 +67,7 @@ export class KeyReads {
     const { streams, openReads } = this.#parts
     const bytes = keyInPath(call)
     const target = await streams.find(call.caller, call.name, 'read')
-    const key = await ServedKey.open(streams, target, bytes)
+    const key = await ServedKey.open(streams, target, bytes, call.reply.signal)
     await openReads.run(call, target, key.partition.id, async read => {
       await send({ read, target, key: key.reportingTo(read.onExamined()) })
     })

@@ -134,7 +134,7 @@ export class KeyWrites {
     const bytes = keyInPath(call)
     const target = await this.#streams.find(call.caller, call.name, 'append')
     await this.#streams.demandOfNode('append', target.whole.name, target.whole.stream)
-    const key = await ServedKey.open(this.#streams, target, bytes)
+    const key = await ServedKey.open(this.#streams, target, bytes, call.reply.signal)
     const { rates } = this.#runtime.access
     const charge = (bytes: number): void => rates.count(call.caller, 'append', key.partition.id, { bytes, blocks: 0 })
 

@@ -38,12 +38,23 @@ export class ServedKey {
   readonly #onExamined: OnExamined | undefined
 
   /** @throws {HttpError} {@link InvalidArgumentError} if the stream can't serve its keys as streams */
-  static async open (streams: Streams, target: Target, bytes: Uint8Array): Promise<ServedKey> {
-    checkServesKeys(streams, target)
+  static async open (streams: Streams, target: Target, bytes: Uint8Array, signal: AbortSignal): Promise<ServedKey> {
+    const { name, whole, isWhole } = target
+    if (!isWhole) {
+      throw new InvalidArgumentError(
+        `${name} is a partition, and a key chooses its own one. Put the key after ${whole.name}`
+      )
+    }
     const id = streams.partitionWith(target, bytes)
     const partition = await streams.openPartition(id)
+    let settings = streams.settingsOf(id)
+    if (settings.keyIndex !== true) {
+      await partition.refresh(signal) // This node may not know of a change of the settings yet.
+      settings = partition.settings
+    }
+    checkServesKeys(name, settings, streams.wasCompacted(id))
 
-    return new ServedKey({ bytes, selection: selectionOfKey(bytes), partition, settings: streams.settingsOf(id) })
+    return new ServedKey({ bytes, selection: selectionOfKey(bytes), partition, settings })
   }
 
   private constructor (
@@ -153,19 +164,13 @@ export function stateOfLatest (latest: StreamBlock | undefined): KeyState | unde
   return state
 }
 
-function checkServesKeys (streams: Streams, { name, id, whole, isWhole }: Target): void {
-  const settings = streams.settingsOf(id)
-  if (!isWhole) {
-    throw new InvalidArgumentError(
-      `${name} is a partition, and a key chooses its own one. Put the key after ${whole.name}`
-    )
-  }
+function checkServesKeys (name: string, settings: Settings, wasCompacted: boolean): void {
   const refusal = `${name} can't serve its keys at paths of their own, because it`
   if (settings.keyIndex !== true) {
     const partition = 'If you mean a partition, write its slash as %2F'
     throw new HttpError(409, `${refusal} has no key index. ${howToGet('--key-index', settings)}. ${partition}`)
   }
-  if (streams.hasCompaction(id) || settings.requireSignatures === true) {
+  if (wasCompacted || settings.compact != null || settings.requireSignatures === true) {
     const setting = settings.requireSignatures === true ? '--require-signatures' : '--compact'
     throw new HttpError(
       409,

@@ -78,8 +78,10 @@ export class IdAppends implements IdRules {
     const isCopy = pipelineOfProducer(request.producerName) != null
     const ids = idsIn([...frame.data()], request, index, isCopy)
 
-    const ofProducer = this.#producers.take(frame.sequence === 0 ? [] : [producerKeyOf(request)])
-    const ofIds = this.#turnsOf(index).take(this.#isHeld(index, request) ? [] : wordsOf(ids))
+    // A holder sends one frame at a time. It waits for no turn, because a turn's owner may be waiting for the hold.
+    const isHeld = this.#isHeld(index, request)
+    const ofProducer = this.#producers.take(isHeld || frame.sequence === 0 ? [] : [producerKeyOf(request)])
+    const ofIds = this.#turnsOf(index).take(isHeld ? [] : wordsOf(ids))
     try {
       const loaded = indexes.loaded(index, loadWaitMsOf(request))
       throwFirstFailure(await Promise.allSettled([ofProducer.ready, ofIds.ready, loaded]))

@@ -1,6 +1,8 @@
 /** A write's answer is lost, and its repeat is refused. The caller must not be told that nothing was written. */
 import { expect } from 'chai'
-import { DeadlineError, NotAllowedError, QuotaError, StreamLockedError } from '../../src/base/errors.js'
+import { BusyError, DeadlineError, NotAllowedError, QuotaError, StreamLockedError } from '../../src/base/errors.js'
+import { encodeRecord, FrameBuilder, fromText, producerIdOf } from '../../src/chain/index.js'
+import { probeFrame } from '../../src/client/write/probe-frame.js'
 import { failureOf } from '../cluster/eventually.js'
 import { VirtualCluster } from '../cluster/virtual-cluster.js'
 import type { Client, Stream } from '../../src/api/surface.js'
@@ -103,6 +105,25 @@ describe('a write whose answer is lost', () => {
     }
     expect((await own.poll({ fresh: true })).map(block => block.key()))
       .to.deep.equal(['opens the session', 'first', 'second'])
+  })
+
+  it("isn't reported as unwritten while the master still checks its condition", async () => {
+    const own = await operator.createStream('checked', { keyIndex: true })
+    await own.append(recordOf('opens the segment'))
+    const master = cluster.indexOf((await cluster.masterOf(operator, own)).peerId)
+    const { services: { append }, clock } = cluster.world.machines[master]!.life!.core!.runtime
+    const head = { stream: own.id, producerName: 'slow', ack: 'quorum', ackTimeoutMs: 5_000 } as const
+    const producer = producerIdOf(operator.peerId, head.producerName)
+    const builder = new FrameBuilder({ producer, sequences: true })
+    builder.add(encodeRecord({ key: fromText('key'), headers: [], value: fromText('value') }), 1)
+    const probe = async (): Promise<Error> =>
+      await failureOf(append.place({ ...head, ...probeFrame(producer, clock) }, operator.peerId))
+
+    const conditional = { ...head, frame: builder.finish(), follows: 0, expectKey: [{ index: 0 }] }
+    const writing = append.place(conditional, operator.peerId)
+    expect(await probe()).to.be.instanceOf(BusyError)
+    await writing
+    expect(await probe()).to.include({ name: 'SequenceGapError', expected: 2 })
   })
 
   it('has an unknown outcome if its condition was met, and the permission to read is revoked since', async () => {

@@ -512,6 +512,35 @@ describe('an indexed stream in the archive', () => {
       expect(keptOn(former[0]!, stream).length).to.be.at.least(below)
     })
 
+    it('has no finished erasure while a former node is down with the hashes', async () => {
+      await drainTwo()
+      await stream.eraseWhere({ headers: { customer: 'c2' } }, { delayMs: 5_000, asEvents: true })
+      await cluster.stopNode(former[0]!)
+      cluster.world.bucket.faultOf = () => undefined
+      const left = stream.erasures.gone().then(() => filesWithCustomer(stream, 2))
+      await cluster.sleep(60_000)
+      await cluster.startNode(former[0]!)
+
+      expect(await left).to.deep.equal([])
+    })
+
+    it('holds up no drain once it is removed, and can be searched if it is brought back', async () => {
+      await drainTwo()
+      await stream.remove()
+      cluster.world.bucket.faultOf = () => undefined
+      await eventually('the drain is finished', async () => (await neededOf(former[0]!)).length === 0)
+      await client.undeleteStream(stream.id)
+
+      expect(await search(await client.openStream(stream.name), 3)).to.deep.equal(ofCustomer(3, EVENTS))
+    })
+
+    it('holds up no drain once its archived segments are trimmed', async () => {
+      await drainTwo()
+      await stream.trim({ before: (await stream.info({ last: 1 })).segments.at(-1)!.baseHeight })
+
+      await eventually('the drain is finished', async () => (await neededOf(former[0]!)).length === 0)
+    })
+
     it('waits for the indexes although it is locked', async () => {
       await stream.lock()
       await drainTwo()

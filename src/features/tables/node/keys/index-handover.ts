@@ -4,6 +4,7 @@
  */
 import { withTimeout } from '../../../../base/deadline.js'
 import { FIND } from '../../../../protocols/find/calls.js'
+import type { ShardCatalog } from '../../../../actors/ports.js'
 import type { ListedSegment, SegmentList } from '../../../../actors/sealed/segment-list.js'
 import type { StreamHeads } from '../../../../actors/sealed/stream-heads.js'
 import type { Clock } from '../../../../base/clock.js'
@@ -24,6 +25,7 @@ export interface IndexHandoverOptions {
   readonly storage: Pick<Storage, 'streamsWithKeptKeys'>
   readonly segments: Pick<SegmentList, 'of' | 'newest' | 'around' | 'firstKept' | 'holdersOf' | 'isArchived'>
   readonly heads: Pick<StreamHeads, 'confirm' | 'isLocked'>
+  readonly catalog: Pick<ShardCatalog, 'whyGone'>
   readonly members: Pick<Members, 'cells'>
   /** the node's own client */
   readonly client: Pick<CoreClient, 'context'>
@@ -49,7 +51,10 @@ export class IndexHandover {
 
   /** Returns false once only other nodes serve a stream's searches, and each of them has shown that it can. */
   async isNeeded (stream: StreamId): Promise<boolean> {
-    const { self, heads } = this.#options
+    const { self, heads, catalog } = this.#options
+    if (catalog.whyGone(stream) != null) {
+      return false // No node answers a search of a removed stream.
+    }
     const isConfirmed = await heads.confirm(stream)
     const archived = this.#lastArchived(stream)
     if (archived == null) {

@@ -331,6 +331,11 @@ export class Access {
     return this.#grants.hasAnyGrant(peer, true)
   }
 
+  /** Returns true if a peer has presented a credential to this node, and has no grant of its own. */
+  hasOnlyCredential (peer: string): boolean {
+    return this.#credentialOf(peer) != null && !this.hasOwnGrant(peer)
+  }
+
   /** Returns true for a user, and for a key with a grant of its own. Anyone can create any number of other keys. */
   isKnown (peer: string): boolean {
     return peer !== ANONYMOUS && (isUserId(peer) || this.hasOwnGrant(peer))

@@ -66,6 +66,7 @@ export class Stream<T = unknown, In = InputOf<T>> extends CoreStream<T, In> {
    *
    * Anyone who has the path can use it. It ends at `until`, when this client's key loses the permission to read the
    * stream, and when the key in the stream is deleted, erased or expires. Its reads count against this client's quota.
+   * The client's key needs a grant of its own, because a link doesn't contain a credential.
    *
    * @throws {InvalidArgumentError} if the stream has no `keyIndex`, or this is one of several partitions
    */

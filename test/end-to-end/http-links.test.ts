@@ -14,6 +14,10 @@ import type { Client, LinkOptions, Stream } from '../../src/api/surface.js'
 import type { Signer } from '../../src/chain/index.js'
 import type { Answer, ServerEvent } from '../features/http-api/http-client.js'
 
+/** Kafka's numbers for an ACL */
+const TOPIC = 2
+const READ = 3
+
 describe('a link', () => {
   const logged: string[] = []
   /** the signatures of all links, and all errors that the node has answered */
@@ -140,6 +144,8 @@ describe('a link', () => {
       [peer, notes.id, signed, until, signature].join('.'),
       [peer, stream, Number(signed) + 1, until, signature].join('.'),
       [peer, stream, signed, Number(until) + 1, signature].join('.'),
+      // Its last character has four unused bits. Each spelling would get its own share of the connections.
+      text.slice(0, -1) + String.fromCharCode(text.charCodeAt(text.length - 1) + 1),
       await makePassword(signer, (await operator.cluster.catalog()).cluster, now + 60_000),
       await forge(now, now + LINK_MS_MAX + 1),
       await forge(now + LINK_MS_MAX, now + 2 * LINK_MS_MAX)
@@ -169,6 +175,33 @@ describe('a link', () => {
     expect([await nextData(events), await statusOf(link)]).to.deep.equal([undefined, 404])
   })
 
+  it('ends with a DENY for its signer, also for an open response', async () => {
+    const other = await cluster.connect()
+    await operator.access.grant({ subject: other.peerId, rights: ['read'], streams: 'chats' })
+    const [link, events] = await follow('denied', undefined, await other.openStream('chats'))
+    const denial = { user: other.peerId, pattern: 'chats', resourceType: TOPIC, operation: READ, isDenial: true }
+    await operator.admin[2].command({ aclsChanged: { added: [denial], removed: [] } })
+
+    expect([await nextData(events), await statusOf(link)]).to.deep.equal([undefined, 403])
+  })
+
+  it('is refused if its signer only has a credential, which other nodes may not know', async () => {
+    const privateKey = await generateKeyPair('Ed25519')
+    const lent = { holder: signerOf(privateKey).peerId, streams: 'chats', until: new Date(Date.now() + 60_000) }
+    const credential = await operator.access.credential({ ...lent, rights: ['read'] })
+    const holder = await cluster.connect(undefined, { privateKey, credential })
+    const { status, text } = await send('GET', await linkTo('ada', undefined, await holder.openStream('chats')))
+
+    expect([status, text.includes('only has a credential')]).to.deep.equal([403, true])
+  })
+
+  it('is no password', async () => {
+    const [path, text] = (await linkTo('ada')).split('?link=') as [string, string]
+    const holder = new HttpClient(async () => connect(port, '127.0.0.1'), async () => basic(signer.peerId, text))
+
+    expect((await holder.send('GET', path)).status).to.equal(401)
+  })
+
   const endings: Record<string, (key: string) => Promise<unknown>> = {
     erased: async key => await (await operator.openStream('chats')).eraseKey(key, { delayMs: 0 }),
     deleted: async key => succeeded(await writer.send('DELETE', `stream/chats/${key}`))
@@ -191,6 +224,21 @@ describe('a link', () => {
     await eventually('the chat has expired', async () => await statusOf(link, 'HEAD') === 404)
     const next = await linkTo('expired')
     succeeded(await writer.put('stream/chats/expired', '"of someone else"'))
+
+    expect([await statusOf(link), await statusOf(next)]).to.deep.equal([404, 200])
+  })
+
+  it('opens no later chat of that name after a trim has removed the tombstone of its own', async () => {
+    const stream = await operator.createStream('short', { keyIndex: true, segmentBytes: 65_536 })
+    succeeded(await writer.put('stream/short/ada', '"first"'))
+    const link = await linkTo('ada', undefined, stream)
+    succeeded(await writer.send('DELETE', 'stream/short/ada'))
+    for (let count = 0; count < 12; count++) {
+      await stream.append({ key: 'filler', value: 'x'.repeat(7_000) })
+    }
+    await stream.trim({ before: (await stream.info()).segments.at(-1)!.baseHeight })
+    const next = await linkTo('ada', undefined, stream)
+    succeeded(await writer.put('stream/short/ada', '"of someone else"'))
 
     expect([await statusOf(link), await statusOf(next)]).to.deep.equal([404, 200])
   })

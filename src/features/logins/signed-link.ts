@@ -13,7 +13,8 @@ export const LINK_PARAMETER = 'link'
 export const LINK_EXPIRED = 'The link has expired. Ask the application for a new one'
 
 const DOMAIN = 'catenary/link/1'
-const FORM = /^(\w+)\.(\w+)\.([1-9]\d{0,14})\.([1-9]\d{0,14})\.([\w-]{86})$/
+/** The unused bits of the signature's last character must be zero, so that a holder can't make further links. */
+const FORM = /^(\w+)\.(\w+)\.([1-9]\d{0,14})\.([1-9]\d{0,14})\.([\w-]{85}[AQgw])$/
 /** how far a signer's clock may be ahead of a node's, in ms */
 const AHEAD_MS_MAX = 60_000
 

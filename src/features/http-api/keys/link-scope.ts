@@ -1,7 +1,9 @@
 import { lruCache } from '../../../base/lru-cache.js'
-import { isTombstone } from '../../../chain/index.js'
+import { isTombstone, parseFrame } from '../../../chain/index.js'
 import { expiryOf, stateIn } from './key-state.js'
 import type { Height } from '../../../chain/index.js'
+import type { Partition } from '../../../client/partition.js'
+import type { StreamBlock } from '../../../client/read/block.js'
 import type { Link } from '../../logins/signed-link.js'
 import type { ServedKey } from './served-key.js'
 
@@ -14,25 +16,48 @@ const REMEMBERED_MAX = 16_384
 export class LinkScope {
   /** when the previous key of the same name has ended, by the partition and the first height of a key */
   readonly #endedMs = lruCache<string, number>(REMEMBERED_MAX)
+  /** when the last trimmed segment was sealed, by the partition and its first kept height */
+  readonly #trimmedMs = lruCache<string, number>(REMEMBERED_MAX)
 
   /** Returns true if a link is for the key that was created at a height. */
   async covers ({ signedMs }: Link, key: ServedKey, created: Height, signal: AbortSignal): Promise<boolean> {
     const name = `${key.partition.id} ${created}`
-    const endedMs = this.#endedMs.get(name) ?? await endOfPrevious(key, created, signal)
+    const endedMs = this.#endedMs.get(name) ?? await this.#endOfPrevious(key, created, signal)
     this.#endedMs.set(name, endedMs)
 
     return Math.floor(endedMs) <= signedMs
   }
+
+  /** Returns when the key before a height was deleted, erased or expired, in ms since 1970; 0 if there was none. */
+  async #endOfPrevious (key: ServedKey, created: Height, signal: AbortSignal): Promise<number> {
+    const { blocks: [last], horizon } = await key.findNewest({ from: 0, to: created, limit: 1 }, signal)
+    if (last != null) {
+      return endBy(last)
+    }
+    if (horizon === 0) {
+      return 0
+    }
+    // Any of the trimmed records may have been a tombstone of this key.
+    const name = `${key.partition.id} ${horizon}`
+    const trimmedMs = this.#trimmedMs.get(name) ?? await endOfTrimmed(key.partition, signal)
+    this.#trimmedMs.set(name, trimmedMs)
+
+    return trimmedMs
+  }
 }
 
-/** Returns when the key before a height was deleted, erased or expired, in ms since 1970; 0 if there was none. */
-async function endOfPrevious (key: ServedKey, created: Height, signal: AbortSignal): Promise<number> {
-  const { blocks: [last] } = await key.findNewest({ from: 0, to: created, limit: 1 }, signal)
-  if (last == null) {
-    return 0
-  }
+/** Returns when the key with this last record has ended, in ms since 1970. */
+function endBy (last: StreamBlock): number {
   const state = isTombstone(last.data) ? undefined : stateIn(last)
   const expiryMs = state == null ? Infinity : expiryOf(state)
 
   return expiryMs === Infinity ? last.timestamp / 1000 : expiryMs
+}
+
+/** Returns when the last trimmed segment was sealed, in ms since 1970. */
+async function endOfTrimmed (partition: Partition, signal: AbortSignal): Promise<number> {
+  const { number } = (await partition.provenDescriptor(signal)).firstKept!
+  const [seal] = await partition.seals(number - 1, number, signal)
+
+  return parseFrame(seal!.frameBytes).timestamp / 1000
 }

@@ -27,6 +27,8 @@ export interface FoundRecords {
   readonly blocks: readonly StreamBlock[]
   /** the end of the partition that the search has seen */
   readonly end: Height
+  /** the height below which the partition is trimmed */
+  readonly horizon: Height
   readonly hasMore: boolean
 }
 
@@ -128,7 +130,7 @@ export class ServedKey {
     const blocks = blocksOfPage(page)
     onExamined?.(blocks.reduce((sum, { data }) => sum + data.length, 0))
 
-    return { blocks, end: page.end, hasMore: page.hasMore }
+    return { blocks, end: page.end, horizon: page.horizon, hasMore: page.hasMore }
   }
 }
 

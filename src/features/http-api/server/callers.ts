@@ -121,6 +121,10 @@ export class Callers {
       throw err instanceof LoginError ? new HttpError(403, err.message) : err
     })
     const { signer: peer } = link
+    // Such a link would only work at the nodes to which its signer has connected since they have started.
+    if (access.hasOnlyCredential(peer)) {
+      throw new HttpError(403, "The link's signer only has a credential. Sign links with a key that has a grant")
+    }
     const login = loginOf({ peer, principal: peer, lifetimeMs: link.untilMs - nowMs }, sinceMs)
     // A signer can make any number of links, so they get no further shares of CPU time and memory.
     const client = addressGroupOf(sender.host)

@@ -315,7 +315,7 @@ describe('a node under pressure', () => {
       expect([countOf('large'), countOf('slice')]).to.deep.equal([2, 3])
     })
 
-    /** Returns how many pieces of 512 KiB are sent in this time, beside an append every 4 ms. */
+    /** Returns how many pieces of 512 KiB are sent in this time, alongside an append every 4 ms. */
     async function piecesBesideWriter (pieceMs: number, ms: number): Promise<number> {
       const endMs = clock.nowMs() + ms
       write()
@@ -342,7 +342,7 @@ describe('a node under pressure', () => {
     })
 
     for (const [pieceMs, pieces] of [[2, 20], [0.5, 80], [0.125, 320]] as const) {
-      it(`gives a reader an eighth of the time beside a writer, if a piece takes ${pieceMs} ms`, async () => {
+      it(`gives a reader an eighth of the time alongside a writer, if a piece takes ${pieceMs} ms`, async () => {
         expect(await piecesBesideWriter(pieceMs, 320)).to.be.closeTo(pieces, pieces / 8)
       })
     }

@@ -27,12 +27,17 @@ interface ReaderLoad {
 /** The archive comes last, because it takes all streams. */
 const READER_LOADS: readonly ReaderLoad[] = [
   { setting: 'one reader alone', readers: 1, appendsPerSecond: 0 },
-  { setting: 'one reader beside 10 appends/s', readers: 1, appendsPerSecond: 10 },
+  { setting: 'one reader alongside 10 appends/s', readers: 1, appendsPerSecond: 10 },
   { setting: '200 appends/s alone', readers: 0, appendsPerSecond: 200 },
-  { setting: 'one reader beside 200 appends/s', readers: 1, appendsPerSecond: 200 },
-  { setting: 'four readers beside 200 appends/s', readers: 4, appendsPerSecond: 200 },
-  { setting: 'four readers beside 1,000 appends/s', readers: 4, appendsPerSecond: 1_000 },
-  { setting: 'four readers of the archive beside 200 appends/s', readers: 4, appendsPerSecond: 200, isArchived: true }
+  { setting: 'one reader alongside 200 appends/s', readers: 1, appendsPerSecond: 200 },
+  { setting: 'four readers alongside 200 appends/s', readers: 4, appendsPerSecond: 200 },
+  { setting: 'four readers alongside 1,000 appends/s', readers: 4, appendsPerSecond: 1_000 },
+  {
+    setting: 'four readers of the archive alongside 200 appends/s',
+    readers: 4,
+    appendsPerSecond: 200,
+    isArchived: true
+  }
 ]
 
 interface BacklogClients {
@@ -43,7 +48,7 @@ interface BacklogClients {
 
 export const readers: BenchCase = {
   name: 'readers',
-  summary: 'readers of old records beside a writer of small ones',
+  summary: 'readers of old records alongside a writer of small ones',
   onlyByName: true,
 
   async run (context) {

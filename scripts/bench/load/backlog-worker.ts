@@ -1,4 +1,4 @@
-/** A process that writes a backlog, reads it, or appends beside its readers. */
+/** A process that writes a backlog, reads it, or appends alongside its readers. */
 import { randomBytes } from 'node:crypto'
 import { setTimeout as delay } from 'node:timers/promises'
 import { connectToBuild } from './build-client.js'

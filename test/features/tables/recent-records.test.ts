@@ -47,7 +47,7 @@ describe('recently found records', () => {
 
     expect([...recent.find(OWNER, 5, ADA)!.survivor]).to.deep.equal([...recordAt(5).survivor])
     expect(recent.find(OWNER, 5, selectorOf('alan'))).to.equal(undefined)
-    expect(recent.find({ ...OWNER } as SegmentOwner, 5, ADA)).to.equal(undefined)
+    expect(recent.find({ ...OWNER }, 5, ADA)).to.equal(undefined)
   })
 
   it('are outdated as soon as the catalog has a further due erasure', () => {

@@ -76,7 +76,12 @@ export class KeyReadSimulation extends CalmCluster {
     const settings = { keyIndex: true, durability: this.#durability, segmentBytes: 64 * 1024 }
     this.#stream = await this.until(this.operator.createStream('orders', settings))
     const writers = [this.#keepWriting('quorum'), this.#keepWriting('master')]
-    const faults = [this.#delayFollowers, this.#replaceMaster, this.#moveUnnoticed, this.#cutPower]
+    const faults: Array<(master: SegmentOwner) => Promise<void>> = [
+      async master => await this.#delayFollowers(master),
+      async master => await this.#replaceMaster(master),
+      async master => await this.#moveUnnoticed(master),
+      async master => await this.#cutPower(master)
+    ]
     while (this.#round < ROUNDS) {
       await this.pass(WAIT_MS, () => this.#master() != null)
       const master = this.#master()
@@ -85,7 +90,7 @@ export class KeyReadSimulation extends CalmCluster {
         this.#keepReading(this.#machinesOf(master), pauseMs).catch((err: unknown) => this.fail(err))
       }
       await this.pass(500)
-      await oneOf(this, faults)!.call(this, this.#master() ?? master)
+      await oneOf(this, faults)!(this.#master() ?? master)
       await this.pass(FAULT_MS)
       this.network.healAll()
       await this.pass(HEAL_MS)
@@ -132,7 +137,7 @@ export class KeyReadSimulation extends CalmCluster {
 
   /**
    * Both followers lose their power just after an acknowledgement, and return without contact to the master. With
-   * `interval`, they are in doubt. The stream was quiet before, so they know that all their other records are committed.
+   * `interval`, they are in doubt. After a quiet time, they know that all their other records are committed.
    */
   async #cutPower (master: SegmentOwner): Promise<void> {
     const machine = this.#machineOf(master.master!)

@@ -11,9 +11,9 @@ try {
 
   const follow = async () => {
     try {
-      for await (const block of news.stream({ follow: true, signal: stop.signal })) {
-        const text = block.text()
-        console.log(`${block.height}: ${text}`)
+      for await (const record of news.stream({ follow: true, signal: stop.signal })) {
+        const text = record.text()
+        console.log(`${record.height}: ${text}`)
         if (text === 'good night') {
           // any code with the controller can do this, at any time
           stop.abort()

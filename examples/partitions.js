@@ -22,10 +22,10 @@ try {
   const lastOf = new Map()
   const stop = new AbortController()
   let [handled, late] = [0, 0]
-  await billing.consume(({ block }) => {
-    const customer = new TextDecoder().decode(block.record().key)
-    late += Number(block.text()) < lastOf.get(customer) ? 1 : 0
-    lastOf.set(customer, Number(block.text()))
+  await billing.consume(({ record }) => {
+    const customer = new TextDecoder().decode(record.parts().key)
+    late += Number(record.text()) < lastOf.get(customer) ? 1 : 0
+    lastOf.set(customer, Number(record.text()))
     if (++handled === ORDERS) {
       stop.abort()
     }

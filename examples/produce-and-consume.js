@@ -12,15 +12,15 @@ try {
       await writer.drained()
     }
   }
-  // resolves once a majority has stored all blocks on disk
+  // resolves once a majority has stored all records on disk
   await writer.close()
 
   let last
-  for await (const block of orders.stream({ limit: 10 })) {
+  for await (const record of orders.stream({ limit: 10 })) {
     // a token is a reader's position: store it together with the results
-    last = block.token
+    last = record.token
   }
-  // without `fresh`, a node may answer that doesn't have the newest blocks yet
+  // without `fresh`, a node may answer that doesn't have the newest records yet
   const rest = await orders.poll({ after: last, limit: 1000, fresh: true })
   const { order } = rest[0].json()
   console.log(`went on at order ${order}, ${rest.length} were left`)

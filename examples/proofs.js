@@ -1,4 +1,4 @@
-// Writes a file that proves that a block is in a stream and was stored by a majority. The recipient can verify it with
+// Writes a file that proves that a record is in a stream and was stored by a majority. The recipient can verify it with
 // the stream's id, without access to the cluster and without trusting it.
 import { connect, encodeProof, verifyProofFile, verifySignature } from 'catenary'
 
@@ -16,9 +16,9 @@ try {
 
 // the code below works without the cluster
 const proven = await verifyProofFile(file, verifySignature, { stream })
-const [block] = proven.blocks
+const [record] = proven.records
 console.log(
-  `proven: "${block.text()}" at height ${block.height}, signed by ${proven.signers.length} of ${proven.shardCount}`
+  `proven: "${record.text()}" at height ${record.height}, signed by ${proven.signers.length} of ${proven.copies}`
 )
 
 // changing a single byte makes the proof invalid

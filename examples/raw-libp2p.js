@@ -52,7 +52,7 @@ async function createStream (address, name) {
         name,
         replication: 3,
         segmentBytes: 64 * 1024 * 1024,
-        frameBytesMax: 1024 * 1024,
+        batchBytesMax: 1024 * 1024,
         durability: 'sync',
         writers: everybody,
         readers: everybody,

@@ -15,7 +15,7 @@ try {
 
   let attempts = 0
   await requests.group('bank', { from: 'start' }).consume(async delivery => {
-    const { from, to, amount } = delivery.block.json()
+    const { from, to, amount } = delivery.record.json()
     await log.transaction(tx => {
       tx.append(accounts[from], { value: json(-amount) })
       tx.append(accounts[to], { value: json(amount) })

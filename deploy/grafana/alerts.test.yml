@@ -57,23 +57,23 @@ tests:
   - name: CatenaryQuorumLost fires
     interval: 1m
     input_series:
-      - series: 'catenary_masterless_shards{instance="a:9464"}'
+      - series: 'catenary_masterless_copies{instance="a:9464"}'
         values: '2x30'
     alert_rule_test:
       - eval_time: 25m
         alertname: CatenaryQuorumLost
         exp_alerts:
-          - { exp_labels: { instance: "a:9464", severity: critical }, exp_annotations: { summary: "Shards of a:9464 that have no master with a majority: 2", runbook: "docs/operations/runbooks.md#catenaryquorumlost" } }
-  - name: CatenaryShortOfShards fires
+          - { exp_labels: { instance: "a:9464", severity: critical }, exp_annotations: { summary: "Copies of a:9464 that have no master with a majority: 2", runbook: "docs/operations/runbooks.md#catenaryquorumlost" } }
+  - name: CatenaryOpenSegmentShort fires
     interval: 1m
     input_series:
       - series: 'catenary_short_segments{instance="a:9464"}'
         values: '1x30'
     alert_rule_test:
       - eval_time: 25m
-        alertname: CatenaryShortOfShards
+        alertname: CatenaryOpenSegmentShort
         exp_alerts:
-          - { exp_labels: { instance: "a:9464", severity: warning }, exp_annotations: { summary: "Segments with too few shards whose master is a:9464: 1", runbook: "docs/operations/runbooks.md#catenaryshortofshards" } }
+          - { exp_labels: { instance: "a:9464", severity: warning }, exp_annotations: { summary: "Segments with too few copies whose master is a:9464: 1", runbook: "docs/operations/runbooks.md#catenaryopensegmentshort" } }
   - name: CatenaryTooFewCopies fires
     interval: 1m
     input_series:
@@ -96,16 +96,16 @@ tests:
         alertname: CatenaryZoneHasMajority
         exp_alerts:
           - { exp_labels: { instance: "a:9464", severity: warning, zone: left }, exp_annotations: { summary: "Streams with a majority of their copies in zone left whose master is a:9464: 2", runbook: "docs/operations/runbooks.md#catenaryzonehasmajority" } }
-  - name: CatenaryShardQuarantined fires
+  - name: CatenaryCopyQuarantined fires
     interval: 1m
     input_series:
-      - series: 'catenary_shards{instance="a:9464",state="quarantined"}'
+      - series: 'catenary_copies{instance="a:9464",state="quarantined"}'
         values: '1x30'
     alert_rule_test:
       - eval_time: 25m
-        alertname: CatenaryShardQuarantined
+        alertname: CatenaryCopyQuarantined
         exp_alerts:
-          - { exp_labels: { instance: "a:9464", severity: critical, state: "quarantined" }, exp_annotations: { summary: "Damaged shards of a:9464 that could not be replaced by copies: 1", runbook: "docs/operations/runbooks.md#catenaryshardquarantined" } }
+          - { exp_labels: { instance: "a:9464", severity: critical, state: "quarantined" }, exp_annotations: { summary: "Damaged copies of a:9464 that could not be replaced by copies: 1", runbook: "docs/operations/runbooks.md#catenarycopyquarantined" } }
   - name: CatenarySegmentsMissing fires
     interval: 1m
     input_series:
@@ -116,16 +116,16 @@ tests:
         alertname: CatenarySegmentsMissing
         exp_alerts:
           - { exp_labels: { instance: "a:9464", severity: critical }, exp_annotations: { summary: "Segments that a:9464 should hold, but that no node can provide: 1", runbook: "docs/operations/runbooks.md#catenarysegmentsmissing" } }
-  - name: CatenaryBlocksLost fires
+  - name: CatenaryRecordsLost fires
     interval: 1m
     input_series:
       - series: 'catenary_last_copies{instance="a:9464"}'
         values: '1x30'
     alert_rule_test:
       - eval_time: 25m
-        alertname: CatenaryBlocksLost
+        alertname: CatenaryRecordsLost
         exp_alerts:
-          - { exp_labels: { instance: "a:9464", severity: critical }, exp_annotations: { summary: "Segments of a:9464 with committed blocks that the other shards have lost: 1", runbook: "docs/operations/runbooks.md#catenaryblockslost" } }
+          - { exp_labels: { instance: "a:9464", severity: critical }, exp_annotations: { summary: "Segments of a:9464 with committed records that the other copies have lost: 1", runbook: "docs/operations/runbooks.md#catenaryrecordslost" } }
   - name: CatenaryForkedStream fires
     interval: 1m
     input_series:
@@ -172,13 +172,13 @@ tests:
   - name: CatenaryTransactionStuck fires
     interval: 1m
     input_series:
-      - series: 'catenary_transaction_decided_seconds{instance="a:9464",target="orders",error="NoRoomError"}'
+      - series: 'catenary_transaction_decided_seconds{instance="a:9464",target="orders",error="NoSpaceError"}'
         values: '61x30'
     alert_rule_test:
       - eval_time: 25m
         alertname: CatenaryTransactionStuck
         exp_alerts:
-          - { exp_labels: { instance: "a:9464", target: orders, error: NoRoomError, severity: critical }, exp_annotations: { summary: "A committed transaction can't be written to orders (NoRoomError)", runbook: "docs/operations/runbooks.md#catenarytransactionstuck" } }
+          - { exp_labels: { instance: "a:9464", target: orders, error: NoSpaceError, severity: critical }, exp_annotations: { summary: "A committed transaction can't be written to orders (NoSpaceError)", runbook: "docs/operations/runbooks.md#catenarytransactionstuck" } }
   - name: CatenaryArchiveBehind fires
     interval: 1m
     input_series:
@@ -218,7 +218,7 @@ tests:
       - eval_time: 25m
         alertname: CatenaryErasureUnusual
         exp_alerts:
-          - { exp_labels: { instance: "a:9464", severity: warning }, exp_annotations: { summary: "Erasures of the last day that could not be canceled, or were of over 10,000 blocks: 1", runbook: "docs/operations/runbooks.md#catenaryerasureunusual" } }
+          - { exp_labels: { instance: "a:9464", severity: warning }, exp_annotations: { summary: "Erasures of the last day that could not be canceled, or were of over 10,000 records: 1", runbook: "docs/operations/runbooks.md#catenaryerasureunusual" } }
   - name: CatenaryCatalogLimitNear fires
     interval: 1m
     input_series:
@@ -251,64 +251,64 @@ tests:
         alertname: CatenaryGroupMissedDeletes
         exp_alerts:
           - { exp_labels: { instance: "a:9464", severity: warning }, exp_annotations: { summary: "a group on a:9464 may have missed deletes", runbook: "docs/operations/runbooks.md#catenarygroupmisseddeletes" } }
-  - name: CatenaryRoomLow fires with a tenth of a large disk left
+  - name: CatenaryDiskSpaceLow fires with a tenth of a large disk left
     interval: 1m
     input_series:
-      - series: 'catenary_room_bytes{instance="a:9464"}'
+      - series: 'catenary_free_bytes{instance="a:9464"}'
         values: '90000000000x30'
       - series: 'catenary_capacity_bytes{instance="a:9464"}'
         values: '1000000000000x30'
     alert_rule_test:
       - eval_time: 25m
-        alertname: CatenaryRoomLow
+        alertname: CatenaryDiskSpaceLow
         exp_alerts:
-          - { exp_labels: { instance: "a:9464", severity: warning }, exp_annotations: { summary: "a:9464 will soon have no disk space for new segments", runbook: "docs/operations/runbooks.md#catenaryroomlow" } }
-  - name: CatenaryRoomLow fires once for a node with cells
+          - { exp_labels: { instance: "a:9464", severity: warning }, exp_annotations: { summary: "a:9464 will soon have no disk space for new segments", runbook: "docs/operations/runbooks.md#catenarydiskspacelow" } }
+  - name: CatenaryDiskSpaceLow fires once for a node with cells
     interval: 1m
     input_series:
-      - series: 'catenary_room_bytes{instance="a:9464",cell="0"}'
+      - series: 'catenary_free_bytes{instance="a:9464",cell="0"}'
         values: '400000000x30'
-      - series: 'catenary_room_bytes{instance="a:9464",cell="1"}'
+      - series: 'catenary_free_bytes{instance="a:9464",cell="1"}'
         values: '400000000x30'
     alert_rule_test:
       - eval_time: 25m
-        alertname: CatenaryRoomLow
+        alertname: CatenaryDiskSpaceLow
         exp_alerts:
-          - { exp_labels: { instance: "a:9464", severity: warning }, exp_annotations: { summary: "a:9464 will soon have no disk space for new segments", runbook: "docs/operations/runbooks.md#catenaryroomlow" } }
-  - name: CatenaryRoomLow fires without room for a large segment
+          - { exp_labels: { instance: "a:9464", severity: warning }, exp_annotations: { summary: "a:9464 will soon have no disk space for new segments", runbook: "docs/operations/runbooks.md#catenarydiskspacelow" } }
+  - name: CatenaryDiskSpaceLow fires without room for a large segment
     interval: 1m
     input_series:
-      - series: 'catenary_room_bytes{instance="a:9464"}'
+      - series: 'catenary_free_bytes{instance="a:9464"}'
         values: '1000000000x30'
       - series: 'catenary_capacity_bytes{instance="a:9464"}'
         values: '5000000000x30'
     alert_rule_test:
       - eval_time: 25m
-        alertname: CatenaryRoomLow
+        alertname: CatenaryDiskSpaceLow
         exp_alerts:
-          - { exp_labels: { instance: "a:9464", severity: warning }, exp_annotations: { summary: "a:9464 will soon have no disk space for new segments", runbook: "docs/operations/runbooks.md#catenaryroomlow" } }
-  - name: CatenaryRoomLow fires when the room ends within a day
+          - { exp_labels: { instance: "a:9464", severity: warning }, exp_annotations: { summary: "a:9464 will soon have no disk space for new segments", runbook: "docs/operations/runbooks.md#catenarydiskspacelow" } }
+  - name: CatenaryDiskSpaceLow fires when the room ends within a day
     interval: 1m
     input_series:
-      - series: 'catenary_room_bytes{instance="a:9464"}'
+      - series: 'catenary_free_bytes{instance="a:9464"}'
         values: '8000000000-20000000x30'
       - series: 'catenary_capacity_bytes{instance="a:9464"}'
         values: '20000000000x30'
     alert_rule_test:
       - eval_time: 25m
-        alertname: CatenaryRoomLow
+        alertname: CatenaryDiskSpaceLow
         exp_alerts:
-          - { exp_labels: { instance: "a:9464", severity: warning }, exp_annotations: { summary: "a:9464 will soon have no disk space for new segments", runbook: "docs/operations/runbooks.md#catenaryroomlow" } }
-  - name: CatenaryRoomLow is silent with half of the chart's disk left, and in the first hour of a cluster that makes streams
+          - { exp_labels: { instance: "a:9464", severity: warning }, exp_annotations: { summary: "a:9464 will soon have no disk space for new segments", runbook: "docs/operations/runbooks.md#catenarydiskspacelow" } }
+  - name: CatenaryDiskSpaceLow is silent with half of the chart's disk left, and in the first hour of a cluster that makes streams
     interval: 1m
     input_series:
-      - series: 'catenary_room_bytes{instance="a:9464"}'
+      - series: 'catenary_free_bytes{instance="a:9464"}'
         values: '19000000000-300000000x30'
       - series: 'catenary_capacity_bytes{instance="a:9464"}'
         values: '20000000000x30'
     alert_rule_test:
       - eval_time: 25m
-        alertname: CatenaryRoomLow
+        alertname: CatenaryDiskSpaceLow
         exp_alerts: []
   - name: CatenarySystemLimitNear fires only for a limit of which more than 80 % is used
     interval: 1m
@@ -436,18 +436,18 @@ tests:
         values: '1x30'
       - series: 'catenary_members{instance="a:9464",connected="no"}'
         values: '0x30'
-      - series: 'catenary_masterless_shards{instance="a:9464"}'
+      - series: 'catenary_masterless_copies{instance="a:9464"}'
         values: '0x30'
       - series: 'catenary_short_segments{instance="a:9464"}'
         values: '0x30'
-      - series: 'catenary_shards{instance="a:9464",state="quarantined"}'
+      - series: 'catenary_copies{instance="a:9464",state="quarantined"}'
         values: '0x30'
       - series: 'catenary_forks{instance="a:9464"}'
         values: '0x30'
       - series: 'catenary_missing_segments{instance="a:9464"}'
         values: '0x30'
       # half of the chart's default disk
-      - series: 'catenary_room_bytes{instance="a:9464"}'
+      - series: 'catenary_free_bytes{instance="a:9464"}'
         values: '10300000000x30'
       - series: 'catenary_capacity_bytes{instance="a:9464"}'
         values: '20400000000x30'
@@ -476,7 +476,7 @@ tests:
         alertname: CatenaryQuorumLost
         exp_alerts: []
       - eval_time: 25m
-        alertname: CatenaryShortOfShards
+        alertname: CatenaryOpenSegmentShort
         exp_alerts: []
       - eval_time: 25m
         alertname: CatenaryTooFewCopies
@@ -485,19 +485,19 @@ tests:
         alertname: CatenaryZoneHasMajority
         exp_alerts: []
       - eval_time: 25m
-        alertname: CatenaryShardQuarantined
+        alertname: CatenaryCopyQuarantined
         exp_alerts: []
       - eval_time: 25m
         alertname: CatenarySegmentsMissing
         exp_alerts: []
       - eval_time: 25m
-        alertname: CatenaryBlocksLost
+        alertname: CatenaryRecordsLost
         exp_alerts: []
       - eval_time: 25m
         alertname: CatenaryForkedStream
         exp_alerts: []
       - eval_time: 25m
-        alertname: CatenaryRoomLow
+        alertname: CatenaryDiskSpaceLow
         exp_alerts: []
       - eval_time: 25m
         alertname: CatenaryDiskSlow

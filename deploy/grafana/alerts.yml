@@ -13,15 +13,15 @@ groups:
         labels: { severity: warning }
         annotations: { summary: "Members that {{ $labels.instance }} is not connected to: {{ $value }}", runbook: "docs/operations/runbooks.md#catenarymemberaway" }
       - alert: CatenaryQuorumLost
-        expr: catenary_masterless_shards > 0
+        expr: catenary_masterless_copies > 0
         for: 2m
         labels: { severity: critical }
-        annotations: { summary: "Shards of {{ $labels.instance }} that have no master with a majority: {{ $value }}", runbook: "docs/operations/runbooks.md#catenaryquorumlost" }
-      - alert: CatenaryShortOfShards
+        annotations: { summary: "Copies of {{ $labels.instance }} that have no master with a majority: {{ $value }}", runbook: "docs/operations/runbooks.md#catenaryquorumlost" }
+      - alert: CatenaryOpenSegmentShort
         expr: catenary_short_segments > 0
         for: 10m
         labels: { severity: warning }
-        annotations: { summary: "Segments with too few shards whose master is {{ $labels.instance }}: {{ $value }}", runbook: "docs/operations/runbooks.md#catenaryshortofshards" }
+        annotations: { summary: "Segments with too few copies whose master is {{ $labels.instance }}: {{ $value }}", runbook: "docs/operations/runbooks.md#catenaryopensegmentshort" }
       - alert: CatenaryTooFewCopies
         expr: catenary_underreplicated_streams > 0
         for: 20m
@@ -32,20 +32,20 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations: { summary: "Streams with a majority of their copies in zone {{ $labels.zone }} whose master is {{ $labels.instance }}: {{ $value }}", runbook: "docs/operations/runbooks.md#catenaryzonehasmajority" }
-      - alert: CatenaryShardQuarantined
-        expr: catenary_shards{state="quarantined"} > 0
+      - alert: CatenaryCopyQuarantined
+        expr: catenary_copies{state="quarantined"} > 0
         for: 5m
         labels: { severity: critical }
-        annotations: { summary: "Damaged shards of {{ $labels.instance }} that could not be replaced by copies: {{ $value }}", runbook: "docs/operations/runbooks.md#catenaryshardquarantined" }
+        annotations: { summary: "Damaged copies of {{ $labels.instance }} that could not be replaced by copies: {{ $value }}", runbook: "docs/operations/runbooks.md#catenarycopyquarantined" }
       - alert: CatenarySegmentsMissing
         expr: catenary_missing_segments > 0
         for: 10m
         labels: { severity: critical }
         annotations: { summary: "Segments that {{ $labels.instance }} should hold, but that no node can provide: {{ $value }}", runbook: "docs/operations/runbooks.md#catenarysegmentsmissing" }
-      - alert: CatenaryBlocksLost
+      - alert: CatenaryRecordsLost
         expr: catenary_last_copies > 0
         labels: { severity: critical }
-        annotations: { summary: "Segments of {{ $labels.instance }} with committed blocks that the other shards have lost: {{ $value }}", runbook: "docs/operations/runbooks.md#catenaryblockslost" }
+        annotations: { summary: "Segments of {{ $labels.instance }} with committed records that the other copies have lost: {{ $value }}", runbook: "docs/operations/runbooks.md#catenaryrecordslost" }
       - alert: CatenaryForkedStream
         expr: catenary_forks > 0
         labels: { severity: critical }
@@ -88,7 +88,7 @@ groups:
       - alert: CatenaryErasureUnusual
         expr: catenary_erasures_immediate > 0
         labels: { severity: warning }
-        annotations: { summary: "Erasures of the last day that could not be canceled, or were of over 10,000 blocks: {{ $value }}", runbook: "docs/operations/runbooks.md#catenaryerasureunusual" }
+        annotations: { summary: "Erasures of the last day that could not be canceled, or were of over 10,000 records: {{ $value }}", runbook: "docs/operations/runbooks.md#catenaryerasureunusual" }
       - alert: CatenaryCatalogLimitNear
         expr: catenary_catalog_usage_ratio > 0.8
         for: 5m
@@ -103,17 +103,17 @@ groups:
         expr: increase(catenary_group_missed_deletes_total[1h]) > 0
         labels: { severity: warning }
         annotations: { summary: "a group on {{ $labels.instance }} may have missed deletes", runbook: "docs/operations/runbooks.md#catenarygroupmisseddeletes" }
-      - alert: CatenaryRoomLow
+      - alert: CatenaryDiskSpaceLow
         # A tenth of the disk, or not enough for one segment of the largest size. A new cluster promises much in its first hours:
         # what is left in a day is only predicted once half of the disk is promised. The cells of a node share its disk, so they give one alert.
         expr: >-
-          sum without (cell) (catenary_room_bytes) < 1 * 1024 ^ 3
-          or sum without (cell) (catenary_room_bytes) < 0.1 * sum without (cell) (catenary_capacity_bytes)
-          or (sum without (cell) (predict_linear(catenary_room_bytes[6h], 24 * 3600)) < 0
-          and sum without (cell) (catenary_room_bytes) < 0.5 * sum without (cell) (catenary_capacity_bytes))
+          sum without (cell) (catenary_free_bytes) < 1 * 1024 ^ 3
+          or sum without (cell) (catenary_free_bytes) < 0.1 * sum without (cell) (catenary_capacity_bytes)
+          or (sum without (cell) (predict_linear(catenary_free_bytes[6h], 24 * 3600)) < 0
+          and sum without (cell) (catenary_free_bytes) < 0.5 * sum without (cell) (catenary_capacity_bytes))
         for: 15m
         labels: { severity: warning }
-        annotations: { summary: "{{ $labels.instance }} will soon have no disk space for new segments", runbook: "docs/operations/runbooks.md#catenaryroomlow" }
+        annotations: { summary: "{{ $labels.instance }} will soon have no disk space for new segments", runbook: "docs/operations/runbooks.md#catenarydiskspacelow" }
       - alert: CatenarySystemLimitNear
         expr: catenary_system_limit_usage_ratio > 0.8
         for: 5m

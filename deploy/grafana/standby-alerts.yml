@@ -1,4 +1,4 @@
-# Alerts for `catenary backup --follow --http PORT`, for a Prometheus in the standby's region. See docs/operations/standby.md.
+# Alerts for `catenary backup --follow --metrics PORT`, for a Prometheus in the standby's region. See docs/operations/standby.md.
 groups:
   - name: catenary-standby
     rules:

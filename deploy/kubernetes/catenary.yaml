@@ -134,7 +134,7 @@ spec:
             # The node listens on IPv4 and IPv6, as far as the pod has them.
             - --listen=/ip4/0.0.0.0/tcp/4001
             - --listen=/ip6/::/tcp/4001
-            - --http=*:9464
+            - --metrics=*:9464
             # Volumes are mounted before a pod starts, so an empty one is new.
             - --new-directory
             - --expect=3

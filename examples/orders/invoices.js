@@ -7,8 +7,8 @@ const invoices = await log.createStream('invoices', {}, { ifExists: 'open' })
 
 await orders.pipe(invoices, {
   name: 'invoices',
-  map: block => {
-    const { id, customer, price } = block.json()
+  map: record => {
+    const { id, customer, price } = record.json()
 
     return price == null ? undefined : json({ order: id, customer, total: price * 1.2 })
   }

@@ -111,8 +111,8 @@ await killSoon('worker 2')
 async function valuesOf (name) {
   const stream = await log.openStream(name)
   const values = []
-  for await (const block of stream.stream()) {
-    values.push(block.json())
+  for await (const record of stream.stream()) {
+    values.push(record.json())
   }
 
   return values

@@ -11,15 +11,15 @@ const log = await connect()
 const orders = await log.createStream('orders', {}, { ifExists: 'open' })
 const booking = orders.group('booking', { from: 'start', maxDeliveries: 3, deadLetters: 'orders.dead' })
 
-await booking.consume(async ({ block }) => {
-  const { id, customer, price } = block.json()
+await booking.consume(async ({ record }) => {
+  const { id, customer, price } = record.json()
   if (price == null) {
     throw new Error(`order ${id} has no price`)
   }
   // an order may come again after a crash: its token tells that it is booked already
   await database.query(
     'INSERT INTO bookings (token, customer, price) VALUES ($1, $2, $3) ON CONFLICT (token) DO NOTHING',
-    [block.token, customer, price]
+    [record.token, customer, price]
   )
 }, {
   onError: err => {

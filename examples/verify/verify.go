@@ -20,19 +20,53 @@ import (
 	"os"
 	"reflect"
 	"strings"
+	"time"
+	"unicode/utf8"
 )
 
 // Record has nil for a missing key or value. In a stream without records, the value is the block's data.
 type Record struct {
-	Offset  uint64   `json:"offset"`
-	Key     []byte   `json:"key"`
-	Headers []Header `json:"headers"`
-	Value   []byte   `json:"value"`
+	Height     uint64
+	Token      string
+	Time       time.Time
+	OwnTime    *uint64 // in ms since 1970, if the writer has set it
+	Key, Value []byte
+	Headers    []Header
 }
 
 type Header struct {
-	Name  string `json:"name"`
-	Value []byte `json:"value"`
+	Name  string
+	Value []byte
+}
+
+// MarshalJSON returns the record in Catenary's JSON form.
+func (r Record) MarshalJSON() ([]byte, error) {
+	headers := [][2]any{}
+	for _, h := range r.Headers {
+		headers = append(headers, [2]any{h.Name, bytesJSON(h.Value)})
+	}
+	when := r.Time.UTC().Format("2006-01-02T15:04:05.000Z")
+	fields := map[string]any{"height": r.Height, "token": r.Token, "time": when, "key": bytesJSON(r.Key), "headers": headers}
+	if r.OwnTime != nil {
+		fields["recordTime"] = *r.OwnTime
+	}
+	if r.Value == nil {
+		fields["tombstone"] = true
+	} else if utf8.Valid(r.Value) && json.Valid(r.Value) {
+		fields["json"] = json.RawMessage(r.Value)
+	} else {
+		fields["value"] = bytesJSON(r.Value)
+	}
+	return json.Marshal(fields)
+}
+
+func bytesJSON(data []byte) any {
+	if data == nil {
+		return nil
+	} else if utf8.Valid(data) {
+		return string(data)
+	}
+	return map[string][]byte{"base64": data}
 }
 
 // Absent counts the records in a proof's range that lack their data. No hash covers the reason.
@@ -69,11 +103,12 @@ func Verify(file []byte, streamID string, recoveries ...string) (records []Recor
 	}
 	records = []Record{}
 	for _, b := range blocks {
+		r := Record{Value: b.data}
 		if string(parse(c.first.one(fieldSettings)).one(fieldContent)) == "records" {
-			records = append(records, b.record())
-		} else {
-			records = append(records, Record{b.height, nil, []Header{}, b.data})
+			r = b.record()
 		}
+		r.Height, r.Token, r.Time = b.height, b.token, time.UnixMicro(int64(uintOf(b.head[16:23])))
+		records = append(records, r)
 	}
 	return records, absent, nil
 }
@@ -254,8 +289,15 @@ func (s segment) checkMajority(signatures []signature, text ...[]byte) {
 }
 
 type block struct {
-	height, sequence uint64
-	producer, data   []byte
+	height     uint64
+	token      string
+	head, data []byte
+}
+
+// hashOf returns the hash of a block, given its 35 bytes in a proof.
+func hashOf(head []byte, height uint64, dataHash, previous []byte) []byte {
+	length := u64(uintOf(head[30:34]) % (1 << 30))[:4]
+	return sum(dataHash, head[:23], []byte{0}, u64(height), head[23:30], []byte{0, head[34], 0, 0, 0}, length, previous)
 }
 
 // blocks returns those that have their data, if the chain through all of them leads to the receipt.
@@ -268,17 +310,17 @@ func (p proof) blocks(base uint64) (blocks []block, absent Absent) {
 		check(flags == 1 || flags == 2 || flags == 0 && head[34] == 1 && end < p.To, "a block is out of place")
 		if flags == 0 {
 			body, rest = take(rest, saltedLength(length))
-			blocks = append(blocks, block{end, uintOf(head[23:30]), head[:16], body[len(body)-int(length):]})
-			body = sum(body)
+			hash = hashOf(head, end, sum(body), hash)
+			blocks = append(blocks, block{end, idText(id(r.Segment)) + "." + idText(hash), head, body[len(body)-int(length):]})
 		} else {
 			body, rest = take(rest, 32)
+			hash = hashOf(head, end, body, hash)
 		}
 		if isRecord := head[34] == 1 && end < p.To; isRecord && flags == 1 {
 			absent.LeftOut++
 		} else if isRecord && flags == 2 {
 			absent.Erased++
 		}
-		hash = sum(body, head[:23], []byte{0}, u64(end), head[23:30], []byte{0, head[34], 0, 0, 0}, u64(length)[:4], hash)
 	}
 	check(base <= p.From && p.From <= p.To && p.To <= end && end <= r.End && base < end, "its range is wrong")
 	if end == r.End {
@@ -310,14 +352,16 @@ func root(leaf []byte, index, last uint64, path []byte) []byte {
 // survivor returns the record that a compaction has kept in a block of the companion.
 func survivor(blocks []block, companion []byte, generation message) block {
 	check(len(blocks) == 1 && bytes.Equal(generation.one(fieldCompanion), companion), "it is not of the companion")
-	b, plan := blocks[0], "b"+strings.ToLower(idEncoding.EncodeToString(generation.one(fieldPlanHash)))
+	b, plan := blocks[0], idText(generation.one(fieldPlanHash))
 	isInside := generation.number(fieldPlanHeight) < b.height && b.height < generation.number(fieldManifestHeight)
 	producer := sum([]byte("compactor\x00" + plan))[:16]
-	check(isInside && bytes.Equal(b.producer, producer), "it is not of the latest compaction")
+	check(isInside && bytes.Equal(b.head[:16], producer), "it is not of the latest compaction")
 	head, salted := take(b.data, 99)
 	length := uintOf(head[94:98])
 	check(uint64(len(salted)) == saltedLength(length), "its survivor is malformed")
-	return block{height: b.sequence - 1, data: salted[len(salted)-int(length):]}
+	height := uintOf(b.head[23:30]) - 1
+	token := idText(head[:32]) + "." + idText(hashOf(head[64:], height, sum(salted), head[32:64]))
+	return block{height, token, head[64:], salted[len(salted)-int(length):]}
 }
 
 func (b block) record() Record {
@@ -330,7 +374,11 @@ func (b block) record() Record {
 		}
 		return field
 	}
-	r := Record{Offset: b.height, Key: next(1), Headers: []Header{}}
+	r := Record{Key: next(1)}
+	if attributes&2 != 0 {
+		own := uintOf(b.data[1:7])
+		r.OwnTime = &own
+	}
 	var count uint64
 	for count, rest = varint(rest); count > 0; count-- {
 		r.Headers = append(r.Headers, Header{string(next(0)), next(1)})
@@ -401,6 +449,8 @@ func id(text string) []byte {
 	check(err == nil && len(hash) == 32, "an id is malformed")
 	return hash
 }
+
+func idText(hash []byte) string { return "b" + strings.ToLower(idEncoding.EncodeToString(hash)) }
 
 func join(parts ...[]byte) []byte { return bytes.Join(parts, nil) }
 func sum(parts ...[]byte) []byte  { hash := sha256.Sum256(join(parts...)); return hash[:] }

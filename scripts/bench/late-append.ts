@@ -1,5 +1,5 @@
 import { FrameBuilder, FRAME_BYTES_MAX } from '../../src/chain/index.js'
-import { AckedFrame } from '../../src/api/surface.js'
+import { AckedBatch } from '../../src/api/surface.js'
 import { createClientHost } from '../../src/transport/client-host.js'
 import { dialAppend } from '../../src/protocols/append/dialer.js'
 import { Libp2pNetwork } from '../../src/protocols/wire/network.js'
@@ -62,7 +62,7 @@ export class LateAppend {
       producerName: '',
       ackTimeoutMs: DIAL_TIMEOUT_MS
     }).then(ack => {
-      const { height, token } = new AckedFrame(frame, ack, false, this.#node.peerId).result(0)
+      const { height, token } = new AckedBatch(frame, ack, false, this.#node.peerId).result(0)
       this.ack = { writer: this.#writer, sequence: 1, height, token }
     }, () => {
       // refused, or the connection is gone: not acknowledged, which is all that is asked here

@@ -247,7 +247,7 @@ function expectModels (described: Contents['cluster'], models: ReadonlyMap<strin
   }
   expect(described['Kafka records']).to.deep.equal(['0=commit-1', '1=commit-2'])
   expect(described['Kafka offsets']).to.equal(1)
-  expect(described['share groups']).to.deep.equal({ floor: 1, lagBlocks: 3 })
+  expect(described['share groups']).to.deep.equal({ floor: 1, lagRecords: 3 })
   expect(described).to.nested.include({ 'ids of records[0].repeated': true, 'ids of records[1].repeated': true })
   expect(described['records by header']).to.equal('0 4 8 12 20 24 28 32 40 44 48 52 60 64')
   expect(described).to.nested.include({ 'HTTP writers[0].repeated': 'true', 'HTTP writers[1].status': 204 })

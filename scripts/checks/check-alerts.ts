@@ -48,10 +48,10 @@ async function checkScrape (): Promise<void> {
     const cluster = await readClusterFile(join(folder, CLUSTER_FILE))
     nodes.push(
       ...await Promise.all(
-        cluster.nodes.map(async (_, index) => createNode({ cluster, data: nodeFolder(folder, index), http: '0' }))
+        cluster.nodes.map(async (_, index) => createNode({ cluster, data: nodeFolder(folder, index), metrics: '0' }))
       )
     )
-    prometheus = await Prometheus.start(nodes.map(({ http }) => http!), false)
+    prometheus = await Prometheus.start(nodes.map(({ metrics: http }) => http!), false)
     await prometheus.until('sum(up{job="catenary"})', up => up === 3)
     await using client = await connect({ peers: nodes.flatMap(({ addresses }) => [...addresses]) })
     const stream = await client.createStream('scraped', { content: 'bytes' })
@@ -71,7 +71,7 @@ async function checkScrape (): Promise<void> {
     }
     const nowMs = Date.now()
     const rate =
-      await prometheus.ask(`sum(rate(catenary_appended_blocks_total{job="catenary"}[${WINDOW_SECONDS}s]))`) ?? NaN
+      await prometheus.ask(`sum(rate(catenary_appended_records_total{job="catenary"}[${WINDOW_SECONDS}s]))`) ?? NaN
     const before = counts.findLast(({ atMs }) => atMs <= nowMs - WINDOW_SECONDS * 1000)?.blocks ?? 0
     const counted = (acknowledged - before) / WINDOW_SECONDS
     console.log(`blocks a second: ${rate.toFixed(1)} by Prometheus, ${counted.toFixed(1)} by the client`)
@@ -81,7 +81,7 @@ async function checkScrape (): Promise<void> {
 
     await writer.flush()
     // the catalog has a block that names the stream, and one for each node that announces its addresses
-    await prometheus.until('sum(catenary_appended_blocks_total)', blocks => blocks === acknowledged + 1 + nodes.length)
+    await prometheus.until('sum(catenary_appended_records_total)', blocks => blocks === acknowledged + 1 + nodes.length)
     // This cluster has no backup, so that alert is pending for a day.
     await prometheus.until('count(ALERTS{alertname="CatenaryBackupMissing"})', alerts => alerts === 1)
     await prometheus.until('count(ALERTS{alertname!="CatenaryBackupMissing"}) or vector(0)', alerts => alerts === 0)

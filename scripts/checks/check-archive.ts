@@ -90,7 +90,7 @@ async function expectAll (reader: string, lines: AsyncIterable<string>): Promise
 
 async function* linesOf (stream: Stream): AsyncGenerator<string, void, undefined> {
   for await (const block of stream.stream({ fresh: true })) {
-    const { key, value } = block.record()
+    const { key, value } = block.parts()
     yield `${Buffer.from(key!).toString()} ${VALUE.equals(value!) ? VALUE.length : 'damaged'}`
   }
 }
@@ -98,7 +98,11 @@ async function* linesOf (stream: Stream): AsyncGenerator<string, void, undefined
 /** Returns the stream's id, and the token of an old record. The cluster is deleted afterwards. */
 async function fill (server: S3Server): Promise<{ id: string, token: string }> {
   const data = await mkdtemp(join(tmpdir(), 'catenary-archive-'))
-  const testnet = await startTestnet({ data, kafka: true, settings: () => ['--archive', URL, '--room', `${room}MiB`] })
+  const testnet = await startTestnet({
+    data,
+    kafka: true,
+    settings: () => ['--archive', URL, '--disk-space', `${room}MiB`]
+  })
   try {
     const keyFile = join(data, OPERATOR_KEY_FILE)
     await using client = await connect({ peers: testnet.peers, keyFile, deadlineMs: DEADLINE_MS })
@@ -132,7 +136,7 @@ try {
   const archive = await openArchive(URL)
   try {
     const proof = await (await archive.openStream(id)).prove(token)
-    const { blocks: [block] } = await verifyProof(proof, verifySignature, { stream: id })
+    const { records: [block] } = await verifyProof(proof, verifySignature, { stream: id })
     if (block?.token !== token) {
       throw new Error(`the proof isn't that of ${token}`)
     }

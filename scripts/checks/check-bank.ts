@@ -66,7 +66,7 @@ async function checkSums (home: string): Promise<void> {
         return true
       })()
       for (let requested = 0; !await Promise.race([backups, sleep(50, false)]);) {
-        if ((await bank.transfers.group('bank').info()).lagBlocks < BACKLOG) {
+        if ((await bank.transfers.group('bank').info()).lagRecords < BACKLOG) {
           await bank.request(requested, requested += BACKLOG)
         }
       }

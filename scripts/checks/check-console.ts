@@ -201,7 +201,7 @@ async function takeLargeCluster (): Promise<void> {
     name: `sensors.${at}`,
     id: `${at}`,
     end: at * 1_000,
-    blocksPerSecond: at,
+    recordsPerSecond: at,
     bytesPerSecond: at * 100,
     copies: Object.fromEntries(
       ['master', 'copy', 'copy'].map((state, copy) => [nodes[(at * 17 + copy * 31) % 100]!.peerId, state as CopyState])
@@ -216,7 +216,7 @@ async function takeLargeCluster (): Promise<void> {
     join(page, 'worker.js'),
     `const message = ${JSON.stringify(message)}
     setInterval(() => {
-      message.streams.forEach(stream => stream.blocksPerSecond++)
+      message.streams.forEach(stream => stream.recordsPerSecond++)
       postMessage(message)
     }, 1000)`
   )
@@ -259,7 +259,7 @@ async function write (client: Client): Promise<{ readonly done: Promise<void> }>
   const { signal } = stop
   const consuming = [
     orders.group('billing').consume(() => {}, { signal }),
-    orders.group('shipping', { maxDeliveries: 1 }).consume(({ block }) => {
+    orders.group('shipping', { maxDeliveries: 1 }).consume(({ record: block }) => {
       if (block.height % 400 === 7) {
         throw new Error('the address is missing')
       }

@@ -56,7 +56,7 @@ async function serveRecorder (client: Client, request: IncomingMessage, response
     const read = stream.stream(options)
     response.on('close', () => void read.return())
     for await (const block of read) {
-      const headers = block.record().headers.map(({ name, value }) => [name, new TextDecoder().decode(value)])
+      const headers = block.parts().headers.map(({ name, value }) => [name, new TextDecoder().decode(value)])
       send({ height: block.height, headers, value: block.text() })
     }
     send({ position: read.position })

@@ -80,7 +80,7 @@ async function story (folder: string): Promise<void> {
       'a new cluster has restored it'
     )
     const file = encodeProof(await restored.prove({ height }))
-    const { blocks } = await verifyProofFile(file, verifySignature, { stream: stream.id })
+    const { records: blocks } = await verifyProofFile(file, verifySignature, { stream: stream.id })
     report(isValue(blocks[0]!.data), `its proof of ${file.length} bytes is valid for the original stream's id`)
   } finally {
     await Promise.all(clusters.map(async cluster => await cluster.stop()))
@@ -138,7 +138,7 @@ async function load (data: string, seconds: number, pauseMs: number): Promise<vo
     for (let index = 0; index < WRITERS; index++) {
       await client.createStream(`large-${index}`, {
         content: 'bytes',
-        blockBytesMax: LARGE_BLOCK_BYTES_MAX,
+        recordBytesMax: LARGE_BLOCK_BYTES_MAX,
         retention: { segments: 1 }
       })
     }

@@ -41,7 +41,7 @@ async function lose (
   isPlanned: boolean
 ): Promise<{ ageMs: number, endedMs: number }> {
   const [port] = await freePorts(1)
-  const standby = await region.follow(backup, '--http', String(port))
+  const standby = await region.follow(backup, '--metrics', String(port))
   await eventually('the standby has a light run', () => standby.lines.some(({ isFull }) => isFull === false))
   await delay(randomInt(FAILURE_MS))
   if (isPlanned) {
@@ -93,7 +93,7 @@ async function checkSums ({ bank }: BankLoad): Promise<number> {
 /** Verifies an old proof, and a new proof of the same record. Both only need the stream's id. */
 async function checkProof ({ bank: { transfers } }: BankLoad, old: Proof): Promise<void> {
   const tokenIn = async (proof: Proof): Promise<string> =>
-    (await verifyProof(proof, verifySignature, { stream: transfers.id })).blocks[0]!.token
+    (await verifyProof(proof, verifySignature, { stream: transfers.id })).records[0]!.token
   const token = await tokenIn(old)
   strictEqual(await tokenIn(await transfers.prove(token)), token)
 }

@@ -236,11 +236,11 @@ try {
   const client = await region.connect()
   await client.cluster.archive.enable({ keepLocalMs: 0 })
   const segmentBytes = 64 * KIB * Math.ceil(count * EVENT_BYTES / SEGMENTS / (64 * KIB))
-  const frameBytesMax = Math.min(256 * KIB, segmentBytes / 4)
+  const batchBytesMax = Math.min(256 * KIB, segmentBytes / 4)
   const stream = await client.createStream('trail', {
     indexedHeaders: ['type', 'customer'],
     segmentBytes,
-    frameBytesMax
+    batchBytesMax
   })
   const { token: first } = await stream.append({ value: 'the trail begins' })
   const [node] = await live(region, client, stream, server)

@@ -96,7 +96,7 @@ try {
   const group = webhooks.group('count', { order: 'key', from: 'start', maxDeliveries: 100 })
   await group.create()
   const workerKills = await disturb(client, counts, 'worker', [start('worker')])
-  await until('the worker is done', async () => (await group.info()).lagBlocks === 0)
+  await until('the worker is done', async () => (await group.info()).lagRecords === 0)
   const repositories = groupBy(expected, ({ repository }) => repository)
   let exact = 0
   for (const [repository, { length }] of repositories) {

@@ -35,14 +35,14 @@ const CHANGE_BYTES = 1_024
 export const FREE_CHANGES_AN_HOUR = 4_096
 
 /** how far the appends of one request may exceed a rate together: about as far as a single one can */
-const OVERDRAFT: Quota = { bytesPerSecond: 8 * 1024 * 1024, blocksPerSecond: 65_536 }
+const OVERDRAFT: Quota = { bytesPerSecond: 8 * 1024 * 1024, recordsPerSecond: 65_536 }
 
 /** The rights to which each kind of quota applies. */
 export const MEASURED: Record<Measure, { readonly words: string, readonly rights: readonly GrantedRight[] }> = {
-  roomBytes: { words: 'room', rights: ['create'] },
+  diskSpaceBytes: { words: 'disk space', rights: ['create'] },
   streams: { words: 'streams', rights: ['create'] },
   bytesPerSecond: { words: 'bytes a second', rights: ['append', 'read', 'consume'] },
-  blocksPerSecond: { words: 'blocks a second', rights: ['append'] }
+  recordsPerSecond: { words: 'records a second', rights: ['append'] }
 }
 
 /**
@@ -115,7 +115,7 @@ export class Rates {
     this.#governing.clear()
     const { rules, userQuotas } = this.#options.rules()
     this.#isBounded = (userQuotas?.size ?? 0) > 0 ||
-      [...rules.values()].some(({ quota }) => quota?.bytesPerSecond != null || quota?.blocksPerSecond != null)
+      [...rules.values()].some(({ quota }) => quota?.bytesPerSecond != null || quota?.recordsPerSecond != null)
     if (!this.#isBounded) {
       this.#limiters.clear()
     }
@@ -215,7 +215,7 @@ export class Rates {
     const rules = this.#options.rules()
     const { clock } = this.#options
 
-    return (['bytesPerSecond', 'blocksPerSecond'] as const).filter(measure => MEASURED[measure].rights.includes(right))
+    return (['bytesPerSecond', 'recordsPerSecond'] as const).filter(measure => MEASURED[measure].rights.includes(right))
       .flatMap(measure => {
         const bounds = boundsOf(rules, payer, right, name, measure, clock.nowMicros())
         // A rate for everyone is meant for clients. Nodes need the stream to compact it, and to search it for others.
@@ -276,7 +276,7 @@ export class ChangeRates {
    *   long time
    */
   count (rules: Rules, payer: string, name: string, bytes = 0): void {
-    const bounds = (['streams', 'roomBytes'] as const).flatMap(measure =>
+    const bounds = (['streams', 'diskSpaceBytes'] as const).flatMap(measure =>
       boundsOf(rules, payer, 'create', name, measure, this.#clock.nowMicros())
     )
     const changes = bytes / CHANGE_BYTES

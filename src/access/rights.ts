@@ -152,7 +152,7 @@ export const NEEDED: Record<
   transact: { words: 'use the transactions of', granted: ['append', 'consume', 'transact'] },
   audit: { words: 'list the erasures of', granted: ['read', 'erase'] },
   // irreversible operations
-  erase: { words: 'erase blocks of', granted: ['erase'], byName: true },
+  erase: { words: 'erase records of', granted: ['erase'], byName: true },
   lock: { words: 'lock', granted: ['admin'], byName: true },
   alter: { words: 'change the settings of', granted: ['admin'] },
   trim: { words: 'trim', granted: ['admin'], byName: true },

@@ -14,6 +14,7 @@ export {
   verifyProofFiles,
   verifyWithWebCrypto
 } from '../chain/index.js'
+export type { RecordJson } from '../chain/records/record-json.js'
 export { InvalidProofError } from '../base/errors.js'
 export type {
   ErasurePlace,
@@ -21,14 +22,14 @@ export type {
   JoinedReport,
   Proof,
   Proven,
-  ProvenBlock,
+  VerifiedRecord,
   ProvenErasures,
   RecordHeader,
   ReportState,
   SegmentId,
   Statement,
   StreamId,
-  StreamRecord,
+  RecordParts,
   Timestamp,
   Token,
   VerifyFileOptions,

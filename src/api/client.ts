@@ -56,7 +56,7 @@ export class Client extends CoreClient<Stream> {
    * Opens a stream by its name or its id. A name such as `orders/3` opens only that partition.
    *
    * @throws {StreamNotFoundError} {@link StreamUnavailableError}
-   * @throws {UnconfirmedError} if no majority of the catalog's shards confirms which stream the name means
+   * @throws {UnconfirmedError} if no majority of the catalog's copies confirms which stream the name means
    */
   override openStream (nameOrId: string, options?: OpenStreamOptions): Promise<Stream>
   override openStream (nameOrId: string, options?: OpenStreamOptions): Promise<unknown> {
@@ -100,12 +100,12 @@ export class Client extends CoreClient<Stream> {
   }
 
   /**
-   * Writes to several streams, and acknowledges a group's blocks, as one atomic operation. The function `work` adds the
-   * appends and acknowledgements to the transaction. Nothing is sent if `work` throws. Resolves when all records can be
-   * read. A reader may see the records of one stream a moment before those of another.
+   * Writes to several streams, and acknowledges a group's records, as one atomic operation. The function `work` adds
+   * the appends and acknowledgements to the transaction. Nothing is sent if `work` throws. Resolves when all records
+   * can be read. A reader may see the records of one stream a moment before those of another.
    *
    * @throws {KeyConflictError} if a condition of `tx.append` fails: nothing was written
-   * @throws {LeaseLostError} if another transaction or member has acknowledged one of the blocks
+   * @throws {LeaseLostError} if another transaction or member has acknowledged one of the records
    * @throws {StreamLockedError} {@link NotAllowedError} {@link TooLargeError} {@link BusyError} {@link QuotaError}:
    * nothing was written
    * @throws {DeadlineError} if the outcome is unknown: the whole transaction may have been written, or may still be

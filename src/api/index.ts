@@ -4,7 +4,6 @@ import '../base/polyfill.js'
 export * from './surface.js'
 export * from '../base/errors.js'
 export {
-  BlockKind,
   decodeProof,
   encodeErasureFile,
   reportLines,
@@ -20,13 +19,11 @@ export { connect } from './connect.js'
 export type { ConnectOptions } from './connect.js'
 export { verifySignature } from '../transport/signatures.js'
 export type {
-  Block,
   Certificate,
   Compression,
   Content,
   Descriptor,
   Durability,
-  Frame,
   ErasureEvidence,
   ErasurePlace,
   ErasureStatement,
@@ -40,7 +37,7 @@ export type {
   PartitionLink,
   Proof,
   Proven,
-  ProvenBlock,
+  VerifiedRecord,
   Receipt,
   RecordHeader,
   Recovery,
@@ -49,12 +46,12 @@ export type {
   Settings,
   Shard,
   StreamId,
-  StreamRecord,
+  RecordParts,
   Timestamp,
   Token,
   VerifyProofOptions
 } from '../chain/index.js'
-export type { CopyingPipeline, StreamCopies } from '../features/pipelines/protocol/copies.pb.js'
+export type { CopyingPipeline, DerivedStreams } from '../features/pipelines/protocol/copies.pb.js'
 export type {
   AccessEntry,
   Erasure,

@@ -19,7 +19,7 @@ import type { ChangeableSettings } from '../client/stream-settings.js'
 import type { GroupOptions } from '../features/groups/client/group-options.js'
 import type { LinkOptions } from '../features/logins/client/link-path.js'
 import type { PipeOptions } from '../features/pipelines/client/pipeline.js'
-import type { StreamCopies } from '../features/pipelines/protocol/copies.pb.js'
+import type { DerivedStreams } from '../features/pipelines/protocol/copies.pb.js'
 import type { CompactionResult } from '../features/tables/protocol/compaction.pb.js'
 import type { EraseKeyOptions } from '../client/admin/key-erasure.js'
 import type { StreamErasure } from '../client/partitions/stream-erasures.js'
@@ -41,7 +41,7 @@ export class Stream<T = unknown, In = InputOf<T>> extends CoreStream<T, In> {
   readonly #placement = new KeyPlacement(this.parts)
 
   /**
-   * Returns a consumer group of the stream, which delivers each block to one of its members. The options only take
+   * Returns a consumer group of the stream, which delivers each record to one of its members. The options only take
    * effect when the group is created.
    */
   group (name: string, options?: GroupOptions): Group<T> {
@@ -122,10 +122,10 @@ export class Stream<T = unknown, In = InputOf<T>> extends CoreStream<T, In> {
 
   /**
    * Flushes and closes the stream's writers, and waits for the calls in progress on its table. New writers and calls
-   * remain possible afterwards. Blocks that aren't acknowledged in time are given up. If a pending call has written
-   * such a block, that call rejects. For all other such blocks, `close` rejects.
+   * remain possible afterwards. Records that aren't acknowledged in time are given up. If a pending call has written
+   * such a record, that call rejects. For all other such records, `close` rejects.
    *
-   * @throws {ClosedError} if a writer's blocks were given up; also the errors of `Writer.close`
+   * @throws {ClosedError} if a writer's records were given up; also the errors of `Writer.close`
    */
   override async close (options?: CloseOptions): Promise<void> {
     const closing = this.#table?.close(options)
@@ -142,7 +142,7 @@ export class Stream<T = unknown, In = InputOf<T>> extends CoreStream<T, In> {
    * partition.
    *
    * @throws {InvalidArgumentError} if the stream doesn't have the setting `compact`
-   * @throws {CompactionError} if a disk is too full, or no majority of the shards confirms the result
+   * @throws {CompactionError} if a disk is too full, or no majority of the copies confirms the result
    * @throws {NotAllowedError} {@link StreamLockedError} {@link StreamUnavailableError}
    */
   async compact (options?: CallOptions): Promise<CompactionResult> {
@@ -150,15 +150,15 @@ export class Stream<T = unknown, In = InputOf<T>> extends CoreStream<T, In> {
   }
 
   /**
-   * Writes the result of `map` for each block to another stream, of this or another cluster. Each result is written
+   * Writes the result of `map` for each record to another stream, of this or another cluster. Each result is written
    * exactly once, and the records of each key keep their order. That holds even if the pipeline is killed and
    * restarted, or runs in several processes.
    *
    * Resolves when this stream is locked and completely copied, or when the signal aborts. No partitions can be added to
    * the target stream until the pipeline is deleted.
    *
-   * @throws {PipelineStoppedError} with the token of a block for which `map` fails repeatedly
-   * @throws {TrimmedError} if the next block was trimmed
+   * @throws {PipelineStoppedError} with the token of a record for which `map` fails repeatedly
+   * @throws {TrimmedError} if the next record was trimmed
    * @throws {MissedDeletesError} if a compaction has dropped tombstones that the pipeline hasn't copied
    * @throws {InvalidArgumentError} {@link NotAllowedError} {@link StreamLockedError} if the target is locked
    */
@@ -182,7 +182,7 @@ export class Stream<T = unknown, In = InputOf<T>> extends CoreStream<T, In> {
    *
    * @throws {NotAllowedError} without the permission `erase`
    */
-  async copies (options?: CallOptions): Promise<StreamCopies> {
+  async derived (options?: CallOptions): Promise<DerivedStreams> {
     return await findCopies(this.parts, CALL_OPTIONS.copies.of(options).signal)
   }
 }

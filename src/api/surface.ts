@@ -4,9 +4,10 @@
  */
 import '../base/polyfill.js'
 
-export { AckedFrame } from '../client/write/acked-frame.js'
-export { StreamBlock, toBlocks, VerifiedBatch } from '../client/read/block.js'
-export type { BlockJson, PlainBlock } from '../client/read/block.js'
+export { AckedBatch } from '../client/write/acked-batch.js'
+export { StreamRecord, VerifiedBatch } from '../client/read/stream-record.js'
+export type { PlainRecord } from '../client/read/stream-record.js'
+export type { BytesJson, RecordJson } from '../chain/records/record-json.js'
 export { SurvivorBatch } from '../client/read/survivor-batch.js'
 export type { ReadBatch } from '../client/read/survivor-batch.js'
 export type { CompactOptions } from '../client/stream-settings.js'
@@ -59,10 +60,10 @@ export type { EraseOptions } from '../client/admin/erasures.js'
 export type { EraseKeyOptions, EraseWhereOptions } from '../client/admin/key-erasure.js'
 export { toLines, toRecords } from '../client/read/transforms.js'
 export type { CutOptions, LineOptions } from '../client/read/transforms.js'
-export { blockBytesMax } from '../client/write/frame-size.js'
-export type { AppendResult, ListAppendResult, StreamAppendResult } from '../client/write/acked-frame.js'
-export { json } from '../client/write/block-data.js'
-export type { BlockData, RecordData } from '../client/write/block-data.js'
+export { recordBytesMax } from '../client/write/frame-size.js'
+export type { AppendResult, ListAppendResult, StreamAppendResult } from '../client/write/acked-batch.js'
+export { json } from '../client/write/record-input.js'
+export type { RecordInput, RecordData } from '../client/write/record-input.js'
 export type { Schema, StandardSchema, StoreOptions, TypedRecord, TypedTombstone } from '../client/schema.js'
 export type { NodeReport, ScrubReport } from '../client/admin/node-reports.js'
 export type {
@@ -103,14 +104,14 @@ export type {
 } from '../features/groups/client/group-options.js'
 export type { PipelineReport } from '../features/pipelines/client/pipeline-handle.js'
 export type { LineageReport } from '../features/pipelines/client/lineage.js'
-export type { MapBlock } from '../features/pipelines/client/copied-data.js'
+export type { MapRecord } from '../features/pipelines/client/copied-data.js'
 export type { DeadLetter, GroupLag, GroupMember, GroupReport } from '../features/groups/protocol/service.js'
 export type { NackOptions } from '../features/groups/client/delivery.js'
 export type { NodeConnector } from '../client/ports.js'
 export type { RecoveredStream } from '../client/admin/recover.js'
 export type {
   FetchBatchOptions,
-  FetchBlockOptions,
+  FetchRecordOptions,
   LongPollOptions,
   PollOptions,
   PositionOptions,

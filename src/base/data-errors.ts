@@ -42,7 +42,7 @@ export class InvalidDescriptorError extends CatenaryError {
   }
 }
 
-/** A hash, height or time doesn't follow on the block before. Never retried. */
+/** A hash, height or time doesn't follow on the record before. Never retried. */
 export class BrokenChainError extends CatenaryError {
   static override readonly declares: Declaration = {
     name: 'BrokenChainError',
@@ -66,7 +66,7 @@ export class InvalidCertificateError extends CatenaryError {
   }
 }
 
-/** Data below the last synced position is damaged: the shard is quarantined. Never retried on this node. */
+/** Data below the last synced position is damaged: the copy is quarantined. Never retried on this node. */
 export class CorruptSegmentError extends CatenaryError {
   static override readonly declares: Declaration = {
     name: 'CorruptSegmentError',
@@ -116,7 +116,7 @@ export class InvalidProofError extends CatenaryError {
   }
 }
 
-/** Blocks rest on a recovery that the caller hasn't accepted. `timestamp` is in microseconds since 1970. */
+/** Records rest on a recovery that the caller hasn't accepted. `timestamp` is in microseconds since 1970. */
 export class RecoveryNotAcceptedError extends CatenaryError {
   static override readonly declares: Declaration = {
     name: 'RecoveryNotAcceptedError',
@@ -135,7 +135,7 @@ export class RecoveryNotAcceptedError extends CatenaryError {
     super(
       `Recovery ${id} is not accepted: key ${key} has cut stream ${stream} at height ${cut} on ${
         new Date(timestamp / 1000).toISOString()
-      }, instead of its shards. Confirm this id with the stream's owner, and then pass it with --recovery. The owner gets one value for all of them from: catenary stream recoveries`
+      }, instead of its copies. Confirm this id with the stream's owner, and then pass it with --recovery. The owner gets one value for all of them from: catenary stream recoveries`
     )
   }
 }
@@ -148,7 +148,7 @@ export class InvalidLogError extends CatenaryError {
   }
 }
 
-/** A published log doesn't contain the block yet. `size` is the number of blocks in its checkpoint. */
+/** A published log doesn't contain the record yet. `size` is the number of records in its checkpoint. */
 export class NotPublishedYetError extends CatenaryError {
   static override readonly declares: Declaration = {
     name: 'NotPublishedYetError',
@@ -159,7 +159,7 @@ export class NotPublishedYetError extends CatenaryError {
   }
   constructor (readonly height: number, readonly size: number) {
     super(
-      `Not published yet: the log ends before height ${size}, and the block is at ${height}. Wait for the next checkpoint`
+      `Not published yet: the log ends before height ${size}, and the record is at ${height}. Wait for the next checkpoint`
     )
   }
 }
@@ -177,7 +177,7 @@ export class WitnessError extends CatenaryError {
   }
 }
 
-/** A compaction has removed the block of a token. Its segment began at `height`: reading from there skips nothing. */
+/** A compaction has removed the record of a token. Its segment began at `height`: reading from there skips nothing. */
 export class CompactedError extends CatenaryError {
   static override readonly declares: Declaration = {
     name: 'CompactedError',
@@ -187,7 +187,7 @@ export class CompactedError extends CatenaryError {
   }
   constructor (readonly stream: string, readonly height: number) {
     super(
-      `A compaction of stream ${stream} has removed this block. To continue without skipping a record, read from height ${height}, which may repeat some`
+      `A compaction of stream ${stream} has removed this record. To continue without skipping a record, read from height ${height}, which may repeat some`
     )
   }
 }
@@ -207,7 +207,7 @@ export class MissedDeletesError extends CatenaryError {
   }
 }
 
-/** A compaction can't be done, or a shard has refused to vote for it. The stream is unchanged. */
+/** A compaction can't be done, or a copy has refused to vote for it. The stream is unchanged. */
 export class CompactionError extends CatenaryError {
   static override readonly declares: Declaration = {
     name: 'CompactionError',
@@ -235,7 +235,9 @@ export class ArchiveUnavailableError extends CatenaryError {
   }
 }
 
-/** The object `key` is missing or damaged. It should have the blocks at the heights `[from, to)`, if they are known. */
+/**
+ * The object `key` is missing or damaged. It should have the records at the heights `[from, to)`, if they are known.
+ */
 export class ArchiveDamagedError extends CatenaryError {
   static override readonly declares: Declaration = {
     name: 'ArchiveDamagedError',

@@ -9,16 +9,16 @@ export class StorageError extends CatenaryError {
 
 /**
  * A segment's file could not be written or synced, for another reason than a full disk. What is on disk is unknown, and
- * what the system still returns of it can't be trusted. The shard is quarantined.
+ * what the system still returns of it can't be trusted. The copy is quarantined.
  */
 export class FileFailedError extends StorageError {
   static override readonly declares: Declaration = { name: 'FileFailedError', wireCode: 36, retryable: true }
 }
 
 /** There isn't enough disk space for a segment of this size. */
-export class NoRoomError extends CatenaryError {
+export class NoSpaceError extends CatenaryError {
   static override readonly declares: Declaration = {
-    name: 'NoRoomError',
+    name: 'NoSpaceError',
     wireCode: 9,
     retryable: true,
     fields: { neededBytes: 'number', availableBytes: 'number' }

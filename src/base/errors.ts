@@ -3,7 +3,7 @@
  * may use: errors, time, options, small tools. It doesn't depend on them.
  */
 import { CatenaryError } from './catenary-error.js'
-import { NoRoomError, StorageError } from './disk-errors.js'
+import { NoSpaceError, StorageError } from './disk-errors.js'
 import { formatCount } from './format-count.js'
 import type { Declaration } from './catenary-error.js'
 
@@ -14,7 +14,7 @@ export * from './disk-errors.js'
 /** Returns true for an error that restarts, pauses, partitions and elections cause, and that passes with them. */
 export function isTemporary (err: unknown): boolean {
   return err instanceof CatenaryError
-    ? (err.retryable || err instanceof AckTimeoutError) && !(err instanceof StorageError || err instanceof NoRoomError)
+    ? (err.retryable || err instanceof AckTimeoutError) && !(err instanceof StorageError || err instanceof NoSpaceError)
     : err instanceof Error && (err.name === 'TimeoutError' || err.name === 'AbortError')
 }
 
@@ -32,7 +32,7 @@ export class NotMasterError extends CatenaryError {
 }
 
 /**
- * Like `NotMasterError`, from a node that was the master when the append arrived: whether the frame will be committed
+ * Like `NotMasterError`, from a node that was the master when the append arrived: whether the batch will be committed
  * isn't known.
  */
 export class MasterReplacedError extends NotMasterError {
@@ -129,7 +129,7 @@ export class QuorumLostError extends StreamUnavailableError {
     name: 'QuorumLostError',
     wireCode: 38,
     retryable: true,
-    fields: { stream: 'text', tried: 'texts', reasons: 'texts', missing: 'texts', shards: 'number' }
+    fields: { stream: 'text', tried: 'texts', reasons: 'texts', missing: 'texts', copies: 'number' }
   }
 
   constructor (
@@ -137,34 +137,34 @@ export class QuorumLostError extends StreamUnavailableError {
     tried: readonly string[],
     reasons: readonly string[],
     readonly missing: readonly string[],
-    readonly shards: number,
+    readonly copies: number,
     options?: ErrorOptions
   ) {
     super(stream, tried, reasons, options)
-    this.message = `Stream ${stream} has lost its quorum: ${missing.length} of its ${formatCount(shards, 'shard')} ${
-      missing.length === 1 ? 'is' : 'are'
-    } unavailable${because(tried, reasons)}`
+    this.message = `Stream ${stream} has lost its quorum: ${missing.length} of its ${
+      formatCount(copies, 'copy', 'copies')
+    } ${missing.length === 1 ? 'is' : 'are'} unavailable${because(tried, reasons)}`
   }
 }
 
 /**
- * A node has sent the block at `height` of `segment`, but no majority of that segment's `shards` confirms it: those in
+ * A node has sent the record at `height` of `segment`, but no majority of that segment's `shards` confirms it: those in
  * `missing` are unavailable or behind, or they disagree. Without a segment, `stream` is a name that no majority of the
- * catalog's shards confirms.
+ * catalog's copies confirms.
  */
 export class UnconfirmedError extends StreamUnavailableError {
   static override readonly declares: Declaration = {
     name: 'UnconfirmedError',
     wireCode: 85,
     retryable: true,
-    fields: { stream: 'text', tried: 'texts', reasons: 'texts', shards: 'number', height: 'number', segment: 'text?' }
+    fields: { stream: 'text', tried: 'texts', reasons: 'texts', copies: 'number', height: 'number', segment: 'text?' }
   }
 
   constructor (
     stream: string,
     missing: readonly string[],
     reasons: readonly string[],
-    readonly shards: number,
+    readonly copies: number,
     readonly height: number,
     readonly segment?: string,
     options?: ErrorOptions
@@ -174,10 +174,12 @@ export class UnconfirmedError extends StreamUnavailableError {
       ? `which stream the name ${stream} means with a majority of the catalog's`
       : `height ${height} of stream ${stream} with a majority of its`
     const remedy = "Start the missing nodes, or accept one node's word with trust: 'node' (--trust node)"
-    this.message = `Could not confirm ${what} ${formatCount(shards, 'shard')}${because(missing, reasons)}. ${remedy}`
+    this.message = `Could not confirm ${what} ${formatCount(copies, 'copy', 'copies')}${
+      because(missing, reasons)
+    }. ${remedy}`
   }
 
-  /** peer ids of the shards that haven't confirmed it */
+  /** peer ids of the copies that haven't confirmed it */
   get missing (): readonly string[] {
     return this.tried
   }
@@ -332,7 +334,7 @@ export class SequenceGapError extends CatenaryError {
 }
 
 /**
- * A numbered append reuses a sequence for a different block. `height` is that of the earlier block, or one after it.
+ * A numbered append reuses a sequence for a different record. `height` is that of the earlier record, or one after it.
  */
 export class SequenceTakenError extends CatenaryError {
   static override readonly declares: Declaration = {
@@ -349,9 +351,9 @@ export class SequenceTakenError extends CatenaryError {
 }
 
 /**
- * So many other producers have written since this producer's last block that the master has forgotten its sequence. A
- * writer whose next block can't have been written yet continues automatically. This error means that the block may have
- * been written before.
+ * So many other producers have written since this producer's last record that the master has forgotten its sequence. A
+ * writer whose next record can't have been written yet continues automatically. This error means that the record may
+ * have been written before.
  */
 export class ProducerForgottenError extends CatenaryError {
   static override readonly declares: Declaration = {
@@ -361,12 +363,12 @@ export class ProducerForgottenError extends CatenaryError {
   }
   constructor (readonly producer: string) {
     super(
-      `Producer ${producer} has expired, so a repeated block can no longer be recognized. Check whether the block is in the stream, and continue with a new producer name`
+      `Producer ${producer} has expired, so a repeated record can no longer be recognized. Check whether the record is in the stream, and continue with a new producer name`
     )
   }
 }
 
-/** `expectTail` isn't the last data block's token. `tail` is that token, or empty in a stream without data. */
+/** `expectTail` isn't the last record's token. `tail` is that token, or empty in a stream without data. */
 export class TailMismatchError extends CatenaryError {
   static override readonly declares: Declaration = {
     name: 'TailMismatchError',
@@ -467,7 +469,7 @@ export class RejectedRecordError extends CatenaryError {
 }
 
 /**
- * A master has refused a frame, because some of its conditions have failed. `append` gives each caller the error of its
+ * A master has refused a batch, because some of its conditions have failed. `append` gives each caller the error of its
  * own condition instead. `failed` is a message `FailedConditions` of `append.proto`, in base64.
  */
 export class FailedConditionsError extends CatenaryError {
@@ -483,7 +485,7 @@ export class FailedConditionsError extends CatenaryError {
 }
 
 /**
- * A master has refused a frame, because some of its ids are in use. `append` handles this error, but it ends a writer.
+ * A master has refused a batch, because some of its ids are in use. `append` handles this error, but it ends a writer.
  * `repeats` is a message `RepeatedIds` of `append.proto`, in base64.
  */
 export class RepeatedIdsError extends CatenaryError {
@@ -552,7 +554,7 @@ export class ProtocolError extends CatenaryError {
   static override readonly declares: Declaration = { name: 'ProtocolError', wireCode: 23 }
 }
 
-/** A block, frame, name or other value exceeds its maximum size. */
+/** A record, batch, name or other value exceeds its maximum size. */
 export class TooLargeError extends CatenaryError {
   static override readonly declares: Declaration = {
     name: 'TooLargeError',
@@ -587,33 +589,33 @@ export class SchemaError extends CatenaryError {
     super(
       height == null
         ? `The value doesn't match the stream's schema, and was not written: ${issues.join('; ')}`
-        : `The block at height ${height} doesn't match the stream's schema. The error's field issues has the reasons`,
+        : `The record at height ${height} doesn't match the stream's schema. The error's field issues has the reasons`,
       height == null ? {} : { category: 'failed' }
     )
   }
 }
 
-/** The stream has no block with this token, height or time. */
-export class BlockNotFoundError extends CatenaryError {
+/** The stream has no record with this token, height or time. */
+export class RecordNotFoundError extends CatenaryError {
   static override readonly declares: Declaration = {
-    name: 'BlockNotFoundError',
+    name: 'RecordNotFoundError',
     wireCode: 26,
     category: 'missing',
     fields: { what: 'text' }
   }
   constructor (readonly what: string) {
-    super(`No block at ${what}`)
+    super(`No record at ${what}`)
   }
 }
 
 /**
- * Blocks that this client has read or written no longer exist: a recovery has cut the stream at height `cut`. A reader
- * can continue at the height `resumeAt`, once it has undone or accepted what it did with the blocks after `token`. A
- * writer can write its blocks after `sequence` again.
+ * Records that this client has read or written no longer exist: a recovery has cut the stream at height `cut`. A reader
+ * can continue at the height `resumeAt`, once it has undone or accepted what it did with the records after `token`. A
+ * writer can write its records after `sequence` again.
  */
-export class LostBlocksError extends CatenaryError {
+export class LostRecordsError extends CatenaryError {
   static override readonly declares: Declaration = {
-    name: 'LostBlocksError',
+    name: 'LostRecordsError',
     wireCode: 91,
     category: 'missing',
     fields: { stream: 'text', recovery: 'text', cut: 'number', resumeAt: 'number', token: 'text?', sequence: 'number?' }
@@ -625,22 +627,22 @@ export class LostBlocksError extends CatenaryError {
     readonly recovery: string,
     readonly cut: number,
     readonly resumeAt: number,
-    /** for a reader: of the last remaining data block, if there is one */
+    /** for a reader: of the last remaining record, if there is one */
     readonly token?: string,
-    /** for a writer: of its last remaining block, 0 if there is none; undefined if that is no longer known */
+    /** for a writer: of its last remaining record, 0 if there is none; undefined if that is no longer known */
     readonly sequence?: number
   ) {
     super(
-      `Blocks of stream ${stream} were lost: recovery ${recovery} has cut it at height ${cut}${
-        token == null ? '' : `, after block ${token}`
+      `Records of stream ${stream} were lost: recovery ${recovery} has cut it at height ${cut}${
+        token == null ? '' : `, after record ${token}`
       }${sequence == null ? '' : `, after this writer's sequence ${sequence}`}. It continues at height ${resumeAt}`
     )
   }
 }
 
 /**
- * The position was trimmed. The stream is kept starting at `height`, the first block of segment `segment`. `token` is
- * that of the first remaining data block, if there is one.
+ * The position was trimmed. The stream is kept starting at `height`, the first record of segment `segment`. `token` is
+ * that of the first remaining record, if there is one.
  */
 export class TrimmedError extends CatenaryError {
   static override readonly declares: Declaration = {
@@ -652,7 +654,7 @@ export class TrimmedError extends CatenaryError {
 
   constructor (readonly stream: string, readonly height: number, readonly segment: string, readonly token?: string) {
     super(
-      `Stream ${stream} was trimmed, and now starts at height ${height}${token == null ? '' : `, with block ${token}`}`
+      `Stream ${stream} was trimmed, and now starts at height ${height}${token == null ? '' : `, with record ${token}`}`
     )
   }
 }
@@ -678,7 +680,7 @@ export class ClosedError extends CatenaryError {
   static override readonly declares: Declaration = { name: 'ClosedError', wireCode: 28, retryable: true }
 }
 
-/** `ack: 'all'` wasn't reached in time. The block remains in the stream. */
+/** `ack: 'all'` wasn't reached in time. The record remains in the stream. */
 export class AckTimeoutError extends CatenaryError {
   static override readonly declares: Declaration = {
     name: 'AckTimeoutError',
@@ -687,7 +689,7 @@ export class AckTimeoutError extends CatenaryError {
     fields: { missing: 'texts' }
   }
   constructor (readonly missing: readonly string[]) {
-    super(`Not all shards acknowledged in time${missing.length === 0 ? '' : `: missing ${missing.join(', ')}`}`)
+    super(`Not all copies acknowledged in time${missing.length === 0 ? '' : `: missing ${missing.join(', ')}`}`)
   }
 }
 
@@ -722,7 +724,7 @@ export class GroupDiffersError extends CatenaryError {
   }
 }
 
-/** The group took a block back from this member, so that another one may handle it. `reason` says why. */
+/** The group took a record back from this member, so that another one may handle it. `reason` says why. */
 export class LeaseLostError extends CatenaryError {
   static override readonly declares: Declaration = {
     name: 'LeaseLostError',
@@ -731,7 +733,7 @@ export class LeaseLostError extends CatenaryError {
     fields: { height: 'number', reason: 'text' }
   }
   constructor (readonly height: number, readonly reason: string) {
-    super(`Lost the lease on block ${height}: ${reason}`)
+    super(`Lost the lease on record ${height}: ${reason}`)
   }
 }
 
@@ -748,7 +750,7 @@ export class DeadLettersError extends CatenaryError {
   }
 }
 
-/** A pipeline can't continue at this block, and skips none. `token` is empty if the problem isn't about one block. */
+/** A pipeline can't continue at this record, and skips none. `token` is empty if the problem isn't about one record. */
 export class PipelineStoppedError extends CatenaryError {
   static override readonly declares: Declaration = {
     name: 'PipelineStoppedError',
@@ -756,13 +758,13 @@ export class PipelineStoppedError extends CatenaryError {
     fields: { pipeline: 'text', token: 'text', reason: 'text' }
   }
   constructor (readonly pipeline: string, readonly token: string, readonly reason: string, options?: ErrorOptions) {
-    super(`Pipeline ${pipeline} has stopped${token === '' ? '' : ` at block ${token}`}: ${reason}`, options)
+    super(`Pipeline ${pipeline} has stopped${token === '' ? '' : ` at record ${token}`}: ${reason}`, options)
   }
 }
 
 /**
- * The data may be committed, but the node doesn't know yet: its shard has just started, or is cut off from the others.
- * Never treat this as the end of the stream or a missing block: other nodes may know, and this one will. `end` is the
+ * The data may be committed, but the node doesn't know yet: its copy has just started, or is cut off from the others.
+ * Never treat this as the end of the stream or a missing record: other nodes may know, and this one will. `end` is the
  * height up to which it knows.
  */
 export class NotKnownYetError extends CatenaryError {
@@ -887,7 +889,7 @@ export class InvalidBackupError extends CatenaryError {
   }
 }
 
-/** The block's data was erased. Its position, time and hashes remain. */
+/** The record's data was erased. Its position, time and hashes remain. */
 export class ErasedError extends CatenaryError {
   static override readonly declares: Declaration = {
     name: 'ErasedError',
@@ -896,11 +898,11 @@ export class ErasedError extends CatenaryError {
     fields: { height: 'number' }
   }
   constructor (readonly height: number) {
-    super(`The data of the block at height ${height} was erased`)
+    super(`The data of the record at height ${height} was erased`)
   }
 }
 
-/** The data of a block can't be erased. `height` is the first such block that was requested. */
+/** The data of a record can't be erased. `height` is the first such record that was requested. */
 export class NotErasableError extends CatenaryError {
   static override readonly declares: Declaration = {
     name: 'NotErasableError',
@@ -909,7 +911,7 @@ export class NotErasableError extends CatenaryError {
     fields: { height: 'number', reason: 'text' }
   }
   constructor (readonly height: number, readonly reason: string) {
-    super(`The block at height ${height} can't be erased: ${reason}. Nothing was requested`)
+    super(`The record at height ${height} can't be erased: ${reason}. Nothing was requested`)
   }
 }
 
@@ -926,25 +928,25 @@ export class ErasureDueError extends CatenaryError {
   }
 }
 
-/** An invariant is broken, which is a bug. Stops the shard concerned. */
+/** An invariant is broken, which is a bug. Stops the copy concerned. */
 export class InvariantError extends CatenaryError {
   static override readonly declares: Declaration = { name: 'InvariantError', wireCode: 32 }
 }
 
 /**
- * The other shards of a segment have elected a master, or sealed the segment, without blocks that this shard knows to
- * be committed. One of them sent false data, or lost its data unnoticed. The shard is quarantined and its file is kept,
- * because it may be the only one with these blocks.
+ * The other copies of a segment have elected a master, or sealed the segment, without records that this copy knows to
+ * be committed. One of them sent false data, or lost its data unnoticed. The copy is quarantined and its file is kept,
+ * because it may be the only one with these records.
  */
-export class CommittedBlocksLostError extends InvariantError {
+export class CommittedRecordsLostError extends InvariantError {
   static override readonly declares: Declaration = {
-    name: 'CommittedBlocksLostError',
+    name: 'CommittedRecordsLostError',
     wireCode: 75,
     fields: { segment: 'text', from: 'number', to: 'number' }
   }
   constructor (readonly segment: string, readonly from: number, readonly to: number) {
     super(
-      `The other shards of segment ${segment} have lost committed blocks: this one has them, from height ${from} to ${to}. Its file is kept, and not replaced by theirs`
+      `The other copies of segment ${segment} have lost committed records: this one has them, from height ${from} to ${to}. Its file is kept, and not replaced by theirs`
     )
   }
 }

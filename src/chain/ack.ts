@@ -1,2 +1,2 @@
-/** How many shards must have an append before it is acknowledged. */
+/** How many copies must have an append before it is acknowledged. */
 export type Ack = 'none' | 'master' | 'quorum' | 'all'

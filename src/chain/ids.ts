@@ -12,7 +12,7 @@ export type HashId = string & { readonly [idOf]?: never }
 /** id of a stream: the hash of its genesis, which is also the id of its segment 0 */
 export type StreamId = string & { readonly [idOf]?: 'stream' }
 /**
- * id of a segment: the hash of the last block of the previous segment. The compiler rejects it where a stream's id is
+ * id of a segment: the hash of the last record of the previous segment. The compiler rejects it where a stream's id is
  * expected
  */
 export type SegmentId = string & { readonly [idOf]?: 'stream' | 'segment' }

@@ -2,11 +2,11 @@ import { InvalidArgumentError } from '../base/errors.js'
 
 declare const unit: unique symbol
 
-/** a block's position in its stream, from 0, without gaps */
+/** a record's position in its stream, from 0, without gaps */
 export type Height = number & { readonly [unit]?: 'height' }
 /** a master's term; grows along the stream, from 1 */
 export type Epoch = number & { readonly [unit]?: 'epoch' }
-/** a producer's number for its block, from 1; 0 for none */
+/** a producer's number for its record, from 1; 0 for none */
 export type Sequence = number & { readonly [unit]?: 'sequence' }
 /** microseconds since 1970 */
 export type Timestamp = number & { readonly [unit]?: 'timestamp' }

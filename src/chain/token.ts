@@ -2,7 +2,7 @@ import { InvalidTokenError } from '../base/errors.js'
 import { hashToId, HASH_ID_LENGTH, idToHash } from './ids.js'
 import { HASH_BYTES } from './platform/sha256.js'
 
-/** The id of a block: `<segment id>.<block hash>`, 107 characters. Equal tokens are equal strings. */
+/** The id of a record: `<segment id>.<block hash>`, 107 characters. Equal tokens are equal strings. */
 export interface Token {
   readonly segment: Uint8Array
   readonly block: Uint8Array
@@ -24,7 +24,7 @@ export function parseToken (text: string): Token {
   }
   const dot = text.indexOf('.')
   if (dot === -1) {
-    throw new InvalidTokenError("expected a '.' between segment and block", Math.min(text.length, HASH_ID_LENGTH))
+    throw new InvalidTokenError("expected a '.' between its two parts", Math.min(text.length, HASH_ID_LENGTH))
   }
 
   return { segment: idToHash(text.slice(0, dot)), block: idToHash(text.slice(dot + 1), dot + 1) }

@@ -54,7 +54,7 @@ const COMMON = new Syntax()
   )
   .option('trust', {
     choices: ['majority', 'node'],
-    describe: "node: accept one node's word for blocks and names, if too few others are left [default: majority]"
+    describe: "node: accept one node's word for records and names, if too few others are left [default: majority]"
   })
   .option('trust-key', {
     type: 'string',

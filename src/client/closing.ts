@@ -7,7 +7,7 @@ import type { OptionTable } from '../base/options.js'
 
 export interface CloseOptions {
   /**
-   * how long to wait for pending writes, in ms. Blocks that aren't acknowledged by then are given up; they may have
+   * how long to wait for pending writes, in ms. Records that aren't acknowledged by then are given up; they may have
    * been written
    *
    * @default 5000 for a client; the writers' `deadlineMs` for writers and streams

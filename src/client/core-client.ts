@@ -40,8 +40,8 @@ import type { ListPage, RemovedStream, StreamSummary } from '../protocols/admin/
 import type { PeerAddresses } from '../protocols/directory/service.js'
 import type { NodeReport, ScrubReport } from './admin/node-reports.js'
 import type { RecoveredStream } from './admin/recover.js'
-import type { StreamBlock } from './read/block.js'
-import type { FetchBlockOptions } from './read/read-options.js'
+import type { StreamRecord } from './read/stream-record.js'
+import type { FetchRecordOptions } from './read/read-options.js'
 import type { CloseOptions } from './closing.js'
 import type { ClientContext } from './client-context.js'
 import type {
@@ -126,7 +126,7 @@ export class CoreClient<S extends CoreStream = CoreStream> {
   }
 
   /**
-   * Creates a stream, and resolves when a majority of its first segment's shards is open. If a node fails during the
+   * Creates a stream, and resolves when a majority of its first segment's copies is open. If a node fails during the
    * call, the client repeats the request at another node. The stream is still created only once.
    *
    * @throws {StreamExistsError} if another stream has the name, unless `ifExists` is `open`
@@ -178,17 +178,17 @@ export class CoreClient<S extends CoreStream = CoreStream> {
   }
 
   /**
-   * Makes a stream writable again after a majority of its last segment's shards is permanently lost. This also works
-   * after a malicious master has made the shards commit different blocks, but remove that node first.
+   * Makes a stream writable again after a majority of its last segment's copies is permanently lost. This also works
+   * after a malicious master has made the copies commit different records, but remove that node first.
    *
-   * A recovery key seals the last segment after its last remaining block, and the stream continues after a gap in its
+   * A recovery key seals the last segment after its last remaining record, and the stream continues after a gap in its
    * heights. The stream keeps its id, tokens and times, and everything that refers to them. Only operators may recover
    * a stream. Repeat the call to finish an interrupted recovery.
    *
-   * @throws {InvalidArgumentError} if the last segment still has a majority of its shards, a member doesn't answer,
+   * @throws {InvalidArgumentError} if the last segment still has a majority of its copies, a member doesn't answer,
    * `acceptLoss` isn't set, the key isn't a recovery key of the segment, archived segments would be cut off, or this
    * machine's clock is wrong
-   * @throws {StreamNotFoundError} {@link NotAllowedError} {@link NoRoomError}
+   * @throws {StreamNotFoundError} {@link NotAllowedError} {@link NoSpaceError}
    */
   async recoverStream (nameOrId: string, options: RecoverOptions = {}): Promise<RecoveredStream<S>> {
     const { acceptLoss, recoveryKey: signer, skip, keep, signal } = RECOVER_OPTIONS.of(options)
@@ -229,7 +229,7 @@ export class CoreClient<S extends CoreStream = CoreStream> {
    * removed.
    *
    * @throws {StreamNotFoundError} {@link StreamUnavailableError}
-   * @throws {UnconfirmedError} if no majority of the catalog's shards confirms which stream the name means
+   * @throws {UnconfirmedError} if no majority of the catalog's copies confirms which stream the name means
    */
   async openStream (nameOrId: string, options: OpenStreamOptions = {}): Promise<S> {
     const { trust = this.#context.options.trust, signal } = CALL_OPTIONS.openStream.of(options)
@@ -369,10 +369,10 @@ export class CoreClient<S extends CoreStream = CoreStream> {
   }
 
   /**
-   * Opens the stream that contains, or did contain, the block with this token. If the stream has several partitions, it
-   * opens only the block's partition.
+   * Opens the stream that contains, or did contain, the record with this token. If the stream has several partitions,
+   * it opens only the record's partition.
    *
-   * @throws {BlockNotFoundError} {@link StreamUnavailableError}
+   * @throws {RecordNotFoundError} {@link StreamUnavailableError}
    */
   async openStreamOf (token: string, options: CallOptions = {}): Promise<S> {
     const { signal } = CALL_OPTIONS.openStream.of(options)
@@ -381,11 +381,11 @@ export class CoreClient<S extends CoreStream = CoreStream> {
   }
 
   /**
-   * Returns the block with this token, from any stream.
+   * Returns the record with this token, from any stream.
    *
-   * @throws {BlockNotFoundError} {@link StreamUnavailableError} if a node that may have it can't be reached
+   * @throws {RecordNotFoundError} {@link StreamUnavailableError} if a node that may have it can't be reached
    */
-  async fetch (token: string, options: FetchBlockOptions = {}): Promise<StreamBlock> {
+  async fetch (token: string, options: FetchRecordOptions = {}): Promise<StreamRecord> {
     const { authors, trust, signal } = FETCH_BLOCK_OPTIONS.of(options)
     parseToken(token)
 
@@ -421,7 +421,7 @@ export class CoreClient<S extends CoreStream = CoreStream> {
    * client keeps the process alive. A second call with a shorter timeout shortens the wait; it resolves when everything
    * is closed.
    *
-   * @throws {ClosedError} if blocks of a writer weren't acknowledged. It also throws a writer's earlier error, if no
+   * @throws {ClosedError} if records of a writer weren't acknowledged. It also throws a writer's earlier error, if no
    * call has reported that error yet
    */
   async close (options?: CloseOptions): Promise<void> {

@@ -1,4 +1,4 @@
-import { InvalidArgumentError, BlockNotFoundError } from '../base/errors.js'
+import { InvalidArgumentError, RecordNotFoundError } from '../base/errors.js'
 import { abortSignal, listOf, Options, shown, whole } from '../base/options.js'
 import { throwFirstFailure } from '../base/in-parallel.js'
 import { kindOf, ownNameOf, PARTITIONS_MAX, parseToken, partitionCountOf, wholeNameOf } from '../chain/index.js'
@@ -13,7 +13,7 @@ import { StreamWriter } from './partitions/partitioned-writer.js'
 import { readSelected } from './read/selected-read.js'
 import { isHeights, needsPartition, position } from './partitions/position.js'
 import { StreamErasures } from './partitions/stream-erasures.js'
-import { StreamBlock } from './read/block.js'
+import { StreamRecord } from './read/stream-record.js'
 import {
   checkedRange,
   FETCH_BLOCK_OPTIONS,
@@ -38,10 +38,10 @@ import type { RouteOptions } from './partitions/partitioned-writer.js'
 import type { Partitions } from './partitions/partitions.js'
 import type { ExactPosition, Position, Read } from './partitions/position.js'
 import type { StreamErasure } from './partitions/stream-erasures.js'
-import type { VerifiedBatch } from './read/block.js'
+import type { VerifiedBatch } from './read/stream-record.js'
 import type {
   FetchBatchOptions,
-  FetchBlockOptions,
+  FetchRecordOptions,
   LongPollOptions,
   PollOptions,
   ProveOptions,
@@ -55,11 +55,11 @@ import type { Tail } from './read/stream-reads.js'
 import type { ReadBatch } from './read/survivor-batch.js'
 import type { VerifyResult } from './read/verify.js'
 import type { StreamSize } from './stream-size.js'
-import type { BlockToErase, From } from './validators.js'
+import type { RecordToErase, From } from './validators.js'
 import type { Where } from './selection.js'
-import type { ListAppendResult, StreamAppendResult } from './write/acked-frame.js'
+import type { ListAppendResult, StreamAppendResult } from './write/acked-batch.js'
 import type { CheckedAppend } from './write/append-call.js'
-import type { RecordData } from './write/block-data.js'
+import type { RecordData } from './write/record-input.js'
 import type { AppendOptions, WriterOptions } from './write/write-options.js'
 import type { DataOf, InputOf, Schema, ValueType } from './schema.js'
 
@@ -98,7 +98,7 @@ const REFRESH_OPTIONS = new Options('refresh', { signal: abortSignal })
 export class CoreStream<T = unknown, In = InputOf<T>> {
   /** the id of the stream's first partition */
   readonly id: StreamId
-  /** the requests to erase blocks of this stream, and their progress */
+  /** the requests to erase records of this stream, and their progress */
   readonly erasures: StreamErasures
   /** @internal */
   readonly parts: Partitions
@@ -157,7 +157,7 @@ export class CoreStream<T = unknown, In = InputOf<T>> {
     return this.#lookups.handleOf(partition).withType(this.parts.type) as unknown as this
   }
 
-  #allWithSchema (blocks: StreamBlock[]): Array<StreamBlock<T | null>> {
+  #allWithSchema (blocks: StreamRecord[]): Array<StreamRecord<T | null>> {
     return blocks.map(block => block.withSchema(this.parts.schema))
   }
 
@@ -196,24 +196,25 @@ export class CoreStream<T = unknown, In = InputOf<T>> {
   }
 
   /**
-   * Appends a list of blocks at consecutive heights of one partition. All of them are written, or none. The options
+   * Appends a list of records at consecutive heights of one partition. All of them are written, or none. The options
    * `id`, `ifHeight` and `ifAbsent` belong to the first record, and decide for the whole list.
    *
-   * @throws {InvalidArgumentError} if the list is empty, has more than 16,384 blocks, or has keys of several partitions
-   * @throws {TooLargeError} if the list doesn't fit into one frame, which has 1 MiB by default
-   * @throws as the append of one block does
+   * @throws {InvalidArgumentError} if the list is empty, has more than 16,384 records, or has keys of several
+   * partitions
+   * @throws {TooLargeError} if the list doesn't fit into one batch, which has 1 MiB by default
+   * @throws as the append of one record does
    */
   append (list: ReadonlyArray<DataOf<In>>, options?: StreamAppendOptions): Promise<ListAppendResult>
   /**
-   * Appends one block to the partition of its key. The blocks of a partition are written in the order of the calls;
-   * calls in the same turn of the event loop share a frame.
+   * Appends one record to the partition of its key. The records of a partition are written in the order of the calls;
+   * calls in the same turn of the event loop share a batch.
    *
-   * @throws {TailMismatchError} if `expectTail` isn't the stream's last data block
+   * @throws {TailMismatchError} if `expectTail` isn't the stream's last record
    * @throws {IdConflictError} if an earlier record has the same `id`, but another key, value or indexed header
    * @throws {KeyConflictError} if the key's latest record isn't as `ifHeight` or `ifAbsent` expects
    * @throws {SelectorConflictError} if a record matches `ifNone`; {@link TrimmedError} if its `from` is trimmed
-   * @throws {AckTimeoutError} if `ack: 'all'` wasn't reached in time; the block stays in the stream
-   * @throws {DeadlineError} if no acknowledgement arrived in time; the block may have been written
+   * @throws {AckTimeoutError} if `ack: 'all'` wasn't reached in time; the record stays in the stream
+   * @throws {DeadlineError} if no acknowledgement arrived in time; the record may have been written
    * @throws {InvalidArgumentError} if the data can't be written, or an option is invalid
    * @throws {SchemaError} if the stream is typed, and its schema refuses the value
    * @throws {MalformedRecordError} if the stream refuses the record, as a compacted stream does without a key
@@ -249,7 +250,7 @@ export class CoreStream<T = unknown, In = InputOf<T>> {
     return checked
   }
 
-  /** Creates a writer for many blocks, which batches and pipelines them. Close it after use. */
+  /** Creates a writer for many records, which batches and pipelines them. Close it after use. */
   writer (options?: WriterOptions): StreamWriter<DataOf<In>> {
     const writer = new StreamWriter<DataOf<In>>(this.parts, options)
     this.parts.context.calls.keep(this)
@@ -267,27 +268,27 @@ export class CoreStream<T = unknown, In = InputOf<T>> {
   }
 
   /**
-   * Yields the stream's data blocks. The blocks of one partition arrive in order, and so do the records of one key. A
-   * majority of each segment's shards vouches for them. An unavailable partition delays only its own blocks, until the
+   * Yields the stream's records. The records of one partition arrive in order, and so do the records of one key. A
+   * majority of each segment's copies vouches for them. An unavailable partition delays only its own records, until the
    * read fails at its deadline.
    *
    * With the option `key`, it reads only the partition of that key, and heights in the options refer to that partition.
    * The same holds for a `where` whose clauses all have keys of one partition. Any other `where` asks several
    * partitions, if the stream has them, and can't be combined with `last` or `after` then.
    *
-   * @throws {LostBlocksError} if a recovery has cut off the block whose token was passed in the options, or blocks that
-   * were already yielded
-   * @throws {CompactedError} if a compaction has removed the block of that token
+   * @throws {LostRecordsError} if a recovery has cut off the record whose token was passed in the options, or records
+   * that were already yielded
+   * @throws {CompactedError} if a compaction has removed the record of that token
    * @throws {MissedDeletesError} if a compaction has dropped tombstones that the reader hasn't seen
-   * @throws {UnconfirmedError} after the last confirmed block, if too few shards are available to confirm more blocks
+   * @throws {UnconfirmedError} after the last confirmed record, if too few copies are available to confirm more records
    * before the deadline
-   * @throws {NotKnownYetError} after the last block that is known to be committed, if no reachable node finds out
-   * before the deadline whether more blocks follow. That happens when the nodes have just started or lost contact
+   * @throws {NotKnownYetError} after the last record that is known to be committed, if no reachable node finds out
+   * before the deadline whether more records follow. That happens when the nodes have just started or lost contact
    */
-  stream (options?: StreamOptions): Read<StreamBlock<T | null>> {
+  stream (options?: StreamOptions): Read<StreamRecord<T | null>> {
     return isSelecting(options)
       ? readSelected<T | null>(this.parts.all, options, this.parts.schema)
-      : new StreamReader<T | null>(this.parts, 'stream', options).blocks()
+      : new StreamReader<T | null>(this.parts, 'stream', options).records()
   }
 
   /**
@@ -300,7 +301,7 @@ export class CoreStream<T = unknown, In = InputOf<T>> {
 
   /**
    * Like `stream`, but yields the verified frames without decoding blocks, for maximum throughput. Includes frames of
-   * all kinds; a batch's `blocks()` returns only its data blocks. The compacted part of a stream has no frames, and
+   * all kinds; a batch's `records()` returns only its data blocks. The compacted part of a stream has no frames, and
    * counts as trimmed here. Use `batches` to get its remaining records.
    * @internal
    */
@@ -309,24 +310,24 @@ export class CoreStream<T = unknown, In = InputOf<T>> {
   }
 
   /**
-   * Returns the blocks after a given block, without waiting for new blocks; the result may be empty. While no node
-   * knows whether more blocks follow, it retries, and at the deadline returns the blocks that are known.
+   * Returns the records after a given record, without waiting for new records; the result may be empty. While no node
+   * knows whether more records follow, it retries, and at the deadline returns the records that are known.
    *
    * The result ends at `limit` or `limitBytes`. Without `fresh`, it also ends where the reader's quota is used up, or
-   * three seconds after its first block has arrived. So only an empty result shows that no further blocks follow.
+   * three seconds after its first record has arrived. So only an empty result shows that no further records follow.
    *
-   * @throws {NotKnownYetError} if no following block is known, and no node knows whether one exists
+   * @throws {NotKnownYetError} if no following record is known, and no node knows whether one exists
    */
-  async poll (options?: PollOptions): Promise<Array<StreamBlock<T | null>>> {
+  async poll (options?: PollOptions): Promise<Array<StreamRecord<T | null>>> {
     return this.#allWithSchema(await this.parts.single('poll: a token').poll(options))
   }
 
-  /** Like `poll`, but waits up to `waitMs` for at least one block. */
-  async longPoll (options?: LongPollOptions): Promise<Array<StreamBlock<T | null>>> {
+  /** Like `poll`, but waits up to `waitMs` for at least one record. */
+  async longPoll (options?: LongPollOptions): Promise<Array<StreamRecord<T | null>>> {
     return this.#allWithSchema(await this.parts.single('longPoll: a token').longPoll(options))
   }
 
-  /** Returns the partition that contains, or did contain, the block with this token. @throws {BlockNotFoundError} */
+  /** Returns the partition that contains, or did contain, the record with this token. @throws {RecordNotFoundError} */
   async partitionOf (token: string, options: CallOptions = {}): Promise<this> {
     return this.#handleOf(await this.#partitionOf(token, CALL_OPTIONS.partitionOf.of(options).signal))
   }
@@ -337,7 +338,7 @@ export class CoreStream<T = unknown, In = InputOf<T>> {
     const find = (): Partition | undefined => this.parts.all.find(partition => partition.id === id)
     const found = find() ?? await this.parts.current(signal, async () => find())
     if (found == null) {
-      throw new BlockNotFoundError(token)
+      throw new RecordNotFoundError(token)
     }
 
     return found
@@ -356,7 +357,7 @@ export class CoreStream<T = unknown, In = InputOf<T>> {
       try {
         return await work(this.parts.first)
       } catch (err) {
-        if (!(err instanceof BlockNotFoundError) || (await this.refresh({ signal })).length === 1) {
+        if (!(err instanceof RecordNotFoundError) || (await this.refresh({ signal })).length === 1) {
           throw err
         }
       }
@@ -366,14 +367,14 @@ export class CoreStream<T = unknown, In = InputOf<T>> {
   }
 
   /**
-   * Returns the block with this token.
+   * Returns the record with this token.
    *
-   * @throws {BlockNotFoundError} if no block has the token
-   * @throws {NotKnownYetError} if the block may exist, but no reachable node knows it
-   * @throws {ErasedError} if the block's data was erased
+   * @throws {RecordNotFoundError} if no record has the token
+   * @throws {NotKnownYetError} if the record may exist, but no reachable node knows it
+   * @throws {ErasedError} if the record's data was erased
    * @throws {RejectedRecordError} if the option `authors` rejects the record
    */
-  async fetch (token: string, options?: FetchBlockOptions): Promise<StreamBlock<T | null>> {
+  async fetch (token: string, options?: FetchRecordOptions): Promise<StreamRecord<T | null>> {
     const { signal } = FETCH_BLOCK_OPTIONS.of(options)
     const block = await this.#withToken(token, signal, async partition => await partition.fetch(token, options))
 
@@ -381,13 +382,13 @@ export class CoreStream<T = unknown, In = InputOf<T>> {
   }
 
   /**
-   * Returns the blocks between two tokens of one partition, both included; without `to`, all up to the tail. The
+   * Returns the records between two tokens of one partition, both included; without `to`, all up to the tail. The
    * result ends earlier at `limit` or `limitBytes`.
    *
-   * @throws {BlockNotFoundError} if no block has one of the tokens
+   * @throws {RecordNotFoundError} if no record has one of the tokens
    * @throws {InvalidArgumentError} if `to` comes before `from`
    */
-  async fetchBatch (options: FetchBatchOptions): Promise<Array<StreamBlock<T | null>>> {
+  async fetchBatch (options: FetchBatchOptions): Promise<Array<StreamRecord<T | null>>> {
     const blocks = await this.#withToken(
       options?.from,
       signalOf(options),
@@ -399,14 +400,14 @@ export class CoreStream<T = unknown, In = InputOf<T>> {
 
   /**
    * Returns the end of a partition. For the ends of all partitions, call `positionOf('end')`. With the option `fresh`,
-   * which is true by default, every block that was acknowledged before the call is below the returned end.
+   * which is true by default, every record that was acknowledged before the call is below the returned end.
    */
   async tail (options?: TailOptions): Promise<Tail> {
     return await this.parts.single('tail: a height').tail(options)
   }
 
   /**
-   * Returns the height of the first block that isn't older than `time`; the end if there is none.
+   * Returns the height of the first record that isn't older than `time`; the end if there is none.
    *
    * @param time - a Date, microseconds since 1970, or text: a date, a time, or an age such as `24h`
    */
@@ -419,8 +420,8 @@ export class CoreStream<T = unknown, In = InputOf<T>> {
    * a time after the newest record, is above every record that was acknowledged before the call.
    *
    * @throws {TrimmedError} if records from the position on are trimmed, unless `allowTrimmed` is set
-   * @throws {LostBlocksError} if a recovery has lost the token's record, or the record before the height
-   * @throws {BlockNotFoundError} if no block has the token
+   * @throws {LostRecordsError} if a recovery has lost the token's record, or the record before the height
+   * @throws {RecordNotFoundError} if no record has the token
    * @throws {InvalidArgumentError} for a time more than five seconds ahead, which has no height yet. The call waits
    * for an earlier time to pass
    */
@@ -462,12 +463,12 @@ export class CoreStream<T = unknown, In = InputOf<T>> {
     return { ...partitions[0]!, name: this.name, locked: partitions.every(({ locked }) => locked), partitions }
   }
 
-  /** Returns the number of blocks and bytes that the stream keeps now, in all partitions and in the archive. */
+  /** Returns the number of records and bytes that the stream keeps now, in all partitions and in the archive. */
   async size (options?: CallOptions): Promise<StreamSize> {
     const { signal } = CALL_OPTIONS.size.of(options)
     const sizes = await this.parts.eachCurrent(signal, async (stream, signal) => stream.size(signal))
 
-    return sizes.reduce((a, b) => ({ blocks: a.blocks + b.blocks, bytes: a.bytes + b.bytes }))
+    return sizes.reduce((a, b) => ({ entries: a.entries + b.entries, bytes: a.bytes + b.bytes }))
   }
 
   /**
@@ -488,8 +489,8 @@ export class CoreStream<T = unknown, In = InputOf<T>> {
   }
 
   /**
-   * Returns the number of blocks with a height in `[from, to)`. That is less than `to - from` if a recovery has skipped
-   * heights in the range.
+   * Returns the number of records with a height in `[from, to)`. That is less than `to - from` if a recovery has
+   * skipped heights in the range.
    */
   async countBetween (from: Height, to: Height, options?: CallOptions): Promise<number> {
     return await this.parts.single('countBetween: a height').countBetween(from, to, options)
@@ -525,14 +526,14 @@ export class CoreStream<T = unknown, In = InputOf<T>> {
   }
 
   /**
-   * Creates a proof that blocks are in this stream and on the disks of a majority of their shards. It can be verified
-   * without a cluster: see `verifyProof`, and `encodeProof` for the file format. Pass a block that you have read,
-   * its token or height, the result of an `append`, or a range of heights. The proof contains the data of these blocks,
-   * and no other data. It is verified before it is returned. In the compacted part of a stream, a proof can contain
-   * only one record. The proof names the id of the blocks' partition.
+   * Creates a proof that records are in this stream and on the disks of a majority of their copies. It can be verified
+   * without a cluster: see `verifyProof`, and `encodeProof` for the file format. Pass a record that you have read,
+   * its token or height, the result of an `append`, or a range of heights. The proof contains the data of these
+   * records, and no other data. It is verified before it is returned. In the compacted part of a stream, a proof can
+   * contain only one record. The proof names the id of the records' partition.
    *
-   * @throws {BlockNotFoundError} {@link TrimmedError} if the block doesn't exist or no longer exists, or if the block
-   * at the given height isn't the one that was appended
+   * @throws {RecordNotFoundError} {@link TrimmedError} if the record doesn't exist or no longer exists, or if the
+   * record at the given height isn't the one that was appended
    * @throws {InvalidCertificateError} {@link InvalidProofError} {@link BrokenChainError} if the proof is invalid
    * @throws {InvalidArgumentError} {@link TooLargeError} {@link StreamUnavailableError}
    */
@@ -544,14 +545,14 @@ export class CoreStream<T = unknown, In = InputOf<T>> {
     if (typeof blocks === 'number') {
       return await this.prove({ height: blocks })
     }
-    if (blocks instanceof StreamBlock) {
+    if (blocks instanceof StreamRecord) {
       return await this.prove(blocks.token)
     }
     if (typeof blocks !== 'object' || blocks === null || !('height' in blocks)) {
       throw new InvalidArgumentError(
-        `prove: expected a token, a height, a block, the result of an append or { height, count }, got ${
+        `prove: expected a token, a height, a record, the result of an append or { height, count }, got ${
           shown(blocks)
-        }. Blocks that aren't consecutive need one call each`
+        }. Records that aren't consecutive need one call each`
       )
     }
     if (!('partition' in blocks)) {
@@ -625,11 +626,11 @@ export class CoreStream<T = unknown, In = InputOf<T>> {
   }
 
   /**
-   * Permanently deletes the stream's oldest blocks: all segments that end before the given position. Resolves with the
-   * first position that is kept. Readers of deleted blocks get a `TrimmedError`. The segments' seals are kept, so
+   * Permanently deletes the stream's oldest records: all segments that end before the given position. Resolves with the
+   * first position that is kept. Readers of deleted records get a `TrimmedError`. The segments' seals are kept, so
    * existing proofs stay valid.
    *
-   * @throws {InvalidArgumentError} {@link BlockNotFoundError} for an invalid position
+   * @throws {InvalidArgumentError} {@link RecordNotFoundError} for an invalid position
    * @throws {NotAllowedError} {@link StreamLockedError} {@link StreamUnavailableError}
    */
   async trim (options: TrimOptions): Promise<ExactPosition> {
@@ -658,24 +659,24 @@ export class CoreStream<T = unknown, In = InputOf<T>> {
   }
 
   /**
-   * Requests that the data of these blocks is destroyed everywhere, including the copies that pipelines and dead
+   * Requests that the data of these records is destroyed everywhere, including the copies that pipelines and dead
    * letters have made of it. Until the erasure's delay (`delayMs`) is over, `erasures.cancel` withdraws the request.
    * After the delay, no node serves the data, and `erasures.gone` waits until no place that the cluster knows has it.
-   * Position, time, length and hashes of the blocks remain, so the chain and existing proofs stay valid. It returns one
-   * erasure for each partition that has any of the blocks. If it fails for some partitions, repeat the call.
+   * Position, time, length and hashes of the records remain, so the chain and existing proofs stay valid. It returns
+   * one erasure for each partition that has any of the records. If it fails for some partitions, repeat the call.
    *
-   * @throws {NotErasableError} if a block doesn't exist, or was written while the stream wasn't erasable. Nothing is
+   * @throws {NotErasableError} if a record doesn't exist, or was written while the stream wasn't erasable. Nothing is
    * requested then
-   * @throws {BlockNotFoundError} {@link TrimmedError} for a token without a block
+   * @throws {RecordNotFoundError} {@link TrimmedError} for a token without a record
    * @throws {NotAllowedError} without the permission `erase`
    */
-  async erase (blocks: readonly BlockToErase[], options?: EraseOptions): Promise<StreamErasure[]> {
+  async erase (blocks: readonly RecordToErase[], options?: EraseOptions): Promise<StreamErasure[]> {
     const { parts } = this
     const signal = signalOf(options)
-    const checked = listOf(blockToErase).needed.check(blocks, 'erase: blocks')
+    const checked = listOf(blockToErase).needed.check(blocks, 'erase: records')
     await this.refresh({ signal })
     const bySegment = new Map<string, Partition>()
-    const byStream = new Map<Partition, BlockToErase[]>()
+    const byStream = new Map<Partition, RecordToErase[]>()
     if (parts.count !== 1) {
       for (const block of checked) {
         if (typeof block === 'number') {
@@ -707,7 +708,7 @@ export class CoreStream<T = unknown, In = InputOf<T>> {
 
   /**
    * Like `erase`, for all records that currently have this key, in all partitions. Without a key index, it reads the
-   * whole stream to find them. If there is no such record, it returns an erasure with 0 blocks.
+   * whole stream to find them. If there is no such record, it returns an erasure with 0 records.
    *
    * The search can't see records that were trimmed, compacted or cut off. So the erasure is only done once the nodes,
    * the archive and the backups have deleted all of those, whatever their keys are.
@@ -724,7 +725,7 @@ export class CoreStream<T = unknown, In = InputOf<T>> {
 
   /**
    * Like `erase`, for all records that currently match `where`, in all partitions. If there is no such record, it
-   * returns an erasure with 0 blocks. It treats the records that it can't see as `eraseKey` does.
+   * returns an erasure with 0 records. It treats the records that it can't see as `eraseKey` does.
    *
    * It writes no tombstone. Each erased record also leaves the history of its key. In an event store, pass `asEvents`.
    *
@@ -764,7 +765,7 @@ export class CoreStream<T = unknown, In = InputOf<T>> {
 
   /**
    * Removes the stream with its partitions, its groups and the checkpoints of pipelines that write to it. It can no
-   * longer be read or written, and its name is free. Its blocks are deleted after `graceMs`; until then
+   * longer be read or written, and its name is free. Its records are deleted after `graceMs`; until then
    * `Client.undeleteStream` brings it back.
    *
    * @throws {NotAllowedError} unless the caller is an admin of the stream, and not only through a grant to everyone;
@@ -779,10 +780,10 @@ export class CoreStream<T = unknown, In = InputOf<T>> {
   }
 
   /**
-   * Flushes and closes the stream's writers; new appends and writers remain possible. As with `Writer.close`, blocks
-   * that aren't acknowledged in time are given up: `append` rejects for its own blocks, and `close` for all others.
+   * Flushes and closes the stream's writers; new appends and writers remain possible. As with `Writer.close`, records
+   * that aren't acknowledged in time are given up: `append` rejects for its own records, and `close` for all others.
    *
-   * @throws {ClosedError} if a writer's blocks were given up; also the errors of `Writer.close`
+   * @throws {ClosedError} if a writer's records were given up; also the errors of `Writer.close`
    */
   async close (options?: CloseOptions): Promise<void> {
     const limit = closeLimit(this.parts.context.options.clock, options)

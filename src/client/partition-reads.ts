@@ -1,6 +1,6 @@
 import { bytesEqual, parseToken } from '../chain/index.js'
-import { BlockNotFoundError, ErasedError, InvalidArgumentError, TrimmedError } from '../base/errors.js'
-import { toBlocks } from './read/block.js'
+import { RecordNotFoundError, ErasedError, InvalidArgumentError, TrimmedError } from '../base/errors.js'
+import { toBlocks } from './read/stream-record.js'
 import { pastTime, place } from './validators.js'
 import { HEIGHTS_AHEAD_MAX, mayBeTime, timeAsHeightError, timestampOf } from './read/place.js'
 import {
@@ -20,12 +20,12 @@ import { onlyGiven } from '../base/undefined-options.js'
 import { askAbout } from './ask-about.js'
 import type { DescribedSegment, Height, Timestamp } from '../chain/index.js'
 import type { ClientContext } from './client-context.js'
-import type { StreamBlock, VerifiedBatch } from './read/block.js'
+import type { StreamRecord, VerifiedBatch } from './read/stream-record.js'
 import type { From, Trust } from './validators.js'
 import type {
   Bound,
   FetchBatchOptions,
-  FetchBlockOptions,
+  FetchRecordOptions,
   LONG_POLL_OPTIONS,
   PositionOptions,
   ReadOptions,
@@ -86,7 +86,7 @@ export class PartitionReads {
     )
   }
 
-  poll ({ signal, ...plan }: ReturnType<typeof LONG_POLL_OPTIONS.of>): Promise<StreamBlock[]> {
+  poll ({ signal, ...plan }: ReturnType<typeof LONG_POLL_OPTIONS.of>): Promise<StreamRecord[]> {
     return this.#context.calls.run(
       signal,
       async signal =>
@@ -94,15 +94,15 @@ export class PartitionReads {
     )
   }
 
-  async fetch (token: string, options: FetchBlockOptions): Promise<StreamBlock> {
+  async fetch (token: string, options: FetchRecordOptions): Promise<StreamRecord> {
     const { authors, trust, signal } = FETCH_BLOCK_OPTIONS.of(options)
     const { block: hash } = parseToken(token)
     const reading = this.#ask(signal, async signal => this.#readsWith(trust).blockAt(token, signal))
     const block = await reading.catch((err: unknown) => {
-      throw err instanceof BlockNotFoundError ? new BlockNotFoundError(token) : err
+      throw err instanceof RecordNotFoundError ? new RecordNotFoundError(token) : err
     })
     if (block == null || !bytesEqual(block.hash, hash)) {
-      throw new BlockNotFoundError(token)
+      throw new RecordNotFoundError(token)
     }
     if (block.isErased) {
       throw new ErasedError(block.height)
@@ -117,7 +117,7 @@ export class PartitionReads {
     return block
   }
 
-  async fetchBatch (options: FetchBatchOptions): Promise<StreamBlock[]> {
+  async fetchBatch (options: FetchBatchOptions): Promise<StreamRecord[]> {
     const { from, to, limit, limitBytes, authors, onRejected, trust, signal } = FETCH_BATCH_OPTIONS.of(options)
     const last = to == null ? undefined : await this.fetch(to, onlyGiven({ authors, trust, signal }))
     const collector = new BlockCollector(this.#context.options.clock, { limitBytes })
@@ -147,7 +147,7 @@ export class PartitionReads {
       }
     } catch (err) {
       throw err instanceof InvalidArgumentError && last != null
-        ? new InvalidArgumentError(`fetchBatch: to is the block at height ${last.height}, which comes before from`, {
+        ? new InvalidArgumentError(`fetchBatch: to is the record at height ${last.height}, which comes before from`, {
           cause: err
         })
         : err
@@ -155,11 +155,11 @@ export class PartitionReads {
 
     const end = blocks.at(-1)
     if (last != null && end == null) {
-      throw new InvalidArgumentError(`fetchBatch: to is the block at height ${last.height}, which comes before from`)
+      throw new InvalidArgumentError(`fetchBatch: to is the record at height ${last.height}, which comes before from`)
     }
     const isLimited = collector.isFull || blocks.length >= limit
     if (last != null && end?.token !== last.token && (end == null || !isLimited || end.height >= last.height)) {
-      throw new BlockNotFoundError(last.token)
+      throw new RecordNotFoundError(last.token)
     }
 
     return blocks

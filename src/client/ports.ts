@@ -23,7 +23,7 @@ export interface NodeConnector extends DirectoryDialer, AdminDialer, ObserveDial
   readonly peerId: string
   /** signs the client's commands with the key of `peerId` */
   readonly signer: Signer
-  /** verifies the signatures of shards */
+  /** verifies the signatures of copies */
   readonly verify: VerifySignature
   /** traces writes @default no traces */
   readonly tracer?: Tracer
@@ -45,7 +45,7 @@ export interface NodeConnector extends DirectoryDialer, AdminDialer, ObserveDial
 
   /** Opens an append session, which all streams of a client share. Closing it rejects its pending appends. */
   appendSession(peer: PeerAddresses, signal: AbortSignal): Promise<AppendSession>
-  /** Reads frames. Ending the iteration early ends the read at the node. */
+  /** Reads batches. Ending the iteration early ends the read at the node. */
   read(peer: PeerAddresses, request: ReadRequest, signal: AbortSignal): AsyncIterable<ReadEvent>
   /** Returns an object with one method for each call of a protocol. */
   dialer<Q, A>(protocol: Calls<Q, A>): Dialer<Q, A>

@@ -2,7 +2,7 @@
 import { InvalidArgumentError, SchemaError } from '../base/errors.js'
 import { callback, custom, oneOf } from '../base/options.js'
 import type { Height } from '../chain/index.js'
-import type { BlockData, RecordData } from './write/block-data.js'
+import type { RecordInput, RecordData } from './write/record-input.js'
 
 /** A `SchemaError` has at most this many issues, because a large value may have an issue in each of its parts. */
 const ISSUES_MAX = 10
@@ -66,9 +66,9 @@ export interface TypedTombstone extends Omit<RecordData, 'key' | 'value'> {
 /** The type that a stream of `T` accepts, unless its schema has another. It is `never` for an untyped stream. */
 export type InputOf<T> = unknown extends T ? never : T
 /** The data that a stream with the input type `In` accepts. */
-export type DataOf<In> = [In] extends [never] ? BlockData : TypedRecord<In> | TypedTombstone
+export type DataOf<In> = [In] extends [never] ? RecordInput : TypedRecord<In> | TypedTombstone
 /** The data that the stream handle `S` accepts. */
-export type DataFor<S> = S extends { append(data: infer Data): unknown } ? Data : BlockData
+export type DataFor<S> = S extends { append(data: infer Data): unknown } ? Data : RecordInput
 
 const schemaOption = custom<Schema>(
   'a Standard Schema or a function',

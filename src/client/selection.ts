@@ -5,9 +5,9 @@ import { partitionOfKey } from '../chain/records/partitioner.js'
 import { CLAUSE_TERMS_MAX, CLAUSES_MAX, INDEXED_HEADER_LENGTH_MAX } from '../chain/pb/options.pb.js'
 import { headerTerm, keyTerm } from '../chain/records/selector.js'
 import { recordKey } from './validators.js'
-import { pairsOf } from './write/block-data.js'
+import { pairsOf } from './write/record-input.js'
 import type { Selector, Term } from '../chain/records/selector.js'
-import type { RecordData } from './write/block-data.js'
+import type { RecordData } from './write/record-input.js'
 
 /** A key or a header's value, as text or bytes. A list means any of its items, and must not be empty. */
 export type WhereValue = NonNullable<RecordData['key']> | ReadonlyArray<NonNullable<RecordData['key']>>

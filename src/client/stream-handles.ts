@@ -10,7 +10,7 @@ import {
   streamIdOf
 } from '../chain/index.js'
 import {
-  BlockNotFoundError,
+  RecordNotFoundError,
   BusyError,
   InvalidArgumentError,
   ProtocolError,
@@ -98,12 +98,12 @@ export class StreamHandles<S extends CoreStream> {
     return askAbout(this.#context, token, signal, async signal => this.handleOf(await this.openOf(token, signal)))
   }
 
-  /** Opens the partition of the block with this token. @throws {BlockNotFoundError} */
+  /** Opens the partition of the block with this token. @throws {RecordNotFoundError} */
   async openOf (token: string, signal: AbortSignal, trust?: Trust): Promise<Partition> {
     return await this.#openBy({ segment: token.slice(0, token.indexOf('.')) }, signal, trust).then(
       ({ partition }) => partition,
       (err: unknown) => {
-        throw err instanceof StreamNotFoundError ? new BlockNotFoundError(token) : err
+        throw err instanceof StreamNotFoundError ? new RecordNotFoundError(token) : err
       }
     )
   }

@@ -44,21 +44,21 @@ export interface StreamSettings {
    */
   readonly partitions?: number | undefined
   /**
-   * Number of copies (shards) of each segment, 1 to 9. A cluster with fewer nodes keeps fewer. Writes and reads of the
-   * open segment need a majority of the shards, so with two shards they need both.
+   * Number of copies of each segment, 1 to 9. A cluster with fewer nodes keeps fewer. Writes and reads of the
+   * open segment need a majority of the copies, so with two copies they need both.
    * @default 3
    */
   readonly replication?: number | undefined
   /** bytes of a segment, 64 KiB to 1 GiB @default 64 MiB */
   readonly segmentBytes?: number | undefined
-  /** maximum bytes of a frame, up to 1 MiB and up to an eighth of the segment @default 1 MiB */
-  readonly frameBytesMax?: number | undefined
+  /** maximum bytes of a batch, up to 1 MiB and up to an eighth of the segment @default 1 MiB */
+  readonly batchBytesMax?: number | undefined
   /**
-   * Maximum bytes of a block's data, from 1 MiB to 8 MiB + 64 KiB. A block that exceeds `frameBytesMax` gets a larger
-   * frame of its own. The setting can only be increased.
-   * @default the size of the largest block that fits into an ordinary frame
+   * Maximum bytes of a record's data, from 1 MiB to 8 MiB + 64 KiB. A record that exceeds `batchBytesMax` gets a larger
+   * batch of its own. The setting can only be increased.
+   * @default the size of the largest record that fits into an ordinary batch
    */
-  readonly blockBytesMax?: number | undefined
+  readonly recordBytesMax?: number | undefined
   /** `sync`: every acknowledgement waits for the disks; `interval`: disks are synced within 50 ms @default 'sync' */
   readonly durability?: 'sync' | 'interval' | undefined
   /**
@@ -111,7 +111,7 @@ export interface StreamSettings {
    * @default 'application/json'
    */
   readonly mediaType?: string | undefined
-  /** whether the data of individual blocks may be erased later. A change applies to new segments only @default true */
+  /** whether the data of individual records may be erased later. A change applies to new segments only @default true */
   readonly erasable?: boolean | undefined
   /** peer ids that may append to an internal stream, or `*` for everyone. Other streams use grants @internal */
   readonly writers?: readonly string[]
@@ -149,7 +149,7 @@ export type ChangeableSettings = Omit<StreamSettings, 'content' | 'idWindowMs' |
 export interface RetentionOptions {
   /** keep at least this many of the newest bytes */
   readonly bytes?: number | undefined
-  /** keep all blocks up to this age, in ms */
+  /** keep all records up to this age, in ms */
   readonly ageMs?: number | undefined
   /** keep at least this many of the newest segments. Only segments that were sealed because they were full count */
   readonly segments?: number | undefined
@@ -202,20 +202,20 @@ const DECLARATIONS = {
     label: 'segment size',
     default: SEGMENT_BYTES_DEFAULT
   },
-  frameBytesMax: {
+  batchBytesMax: {
     ...sizeValue(FRAME_HEADER_BYTES + 8, FRAME_BYTES_MAX),
-    flag: 'frame-size',
+    flag: 'batch-size',
     isAdvanced: true,
-    help: 'maximum bytes of a frame, up to 1MiB; it can only be increased',
-    label: 'frame size',
+    help: 'maximum bytes of a batch, up to 1MiB; it can only be increased',
+    label: 'batch size',
     default: FRAME_BYTES_MAX
   },
-  blockBytesMax: {
+  recordBytesMax: {
     ...sizeValue(FRAME_BYTES_MAX, LARGE_BLOCK_BYTES_MAX),
-    flag: 'block-size',
+    flag: 'record-size',
     help:
-      'allow records that are larger than a frame: 1MiB to 8256KiB, which fits a value of 8MiB; it can only be increased',
-    label: 'block size'
+      'allow records that are larger than a batch: 1MiB to 8256KiB, which fits a value of 8MiB; it can only be increased',
+    label: 'record size'
   },
   durability: {
     ...choiceValue('sync', 'interval'),
@@ -405,7 +405,7 @@ export function resolveSettings (
     retention,
     admins = [creator],
     erasable,
-    blockBytesMax,
+    recordBytesMax,
     idWindowMs,
     requireSignatures = false,
     mediaType = JSON_TYPE,
@@ -439,7 +439,7 @@ export function resolveSettings (
     name,
     ...resolved,
     content,
-    ...blockBytesMax == null ? {} : { blockBytesMax },
+    ...recordBytesMax == null ? {} : { recordBytesMax },
     ...idWindowMs == null ? {} : { idWindowMs },
     ...requireSignatures ? { requireSignatures } : {},
     ...mediaType === JSON_TYPE ? {} : { mediaType },

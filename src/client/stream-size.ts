@@ -10,11 +10,11 @@ import type { StreamOf } from './read/proven-segments.js'
 /** What a stream keeps: archived segments and the survivors of compactions count, and trimmed segments don't. */
 export interface StreamSize {
   /**
-   * the number of blocks, including those that nodes write, such as seals. Heights that a recovery has skipped don't
+   * the number of records, including those that nodes write, such as seals. Heights that a recovery has skipped don't
    * count
    */
-  readonly blocks: number
-  /** the bytes of one copy of these blocks, including the headers of their frames */
+  readonly entries: number
+  /** the bytes of one copy of these records, including the headers of their batches */
   readonly bytes: number
 }
 
@@ -41,7 +41,7 @@ export async function sizeUpTo (context: SizeContext, newest: NewestSegment, sig
   const { records = 0, bytes = 0 } = last.compacted ?? {}
 
   return {
-    blocks: newest.end - first.baseHeight - (gapsBefore(last) - gapsBefore(first)) + records,
+    entries: newest.end - first.baseHeight - (gapsBefore(last) - gapsBefore(first)) + records,
     bytes: (last.baseBytes ?? 0) - (first.baseBytes ?? 0) + newest.bytes + bytes
   }
 }

@@ -5,7 +5,7 @@
 import { isHashId, isPeerId, parseToken, PARTITIONS_MAX, PEERS_MAX } from '../chain/index.js'
 import { custom, listOf, oneOf, whole } from '../base/options.js'
 import { parseFuture, parsePast } from '../base/times.js'
-import { bytesOf } from './write/block-data.js'
+import { bytesOf } from './write/record-input.js'
 import type { Validator } from '../base/options.js'
 import type { Height, SegmentId, StreamId, Timestamp } from '../chain/index.js'
 import type { Ack } from '../chain/ack.js'
@@ -13,7 +13,7 @@ import type { Ack } from '../chain/ack.js'
 /**
  * A position in a stream: `start`, `end` (at the moment of the call), a height, a token, or a time. A time is a Date or
  * text: a date such as `2030-01-31`, a time such as `2030-01-31T12:00`, both local unless they end in `Z` or an offset
- * such as `+02:00`, or an age such as `24h` or `7d`. A time selects the first block that isn't older than that time.
+ * such as `+02:00`, or an age such as `24h` or `7d`. A time selects the first record that isn't older than that time.
  */
 export type From = string | number | Date | 'start' | 'end'
 
@@ -21,7 +21,7 @@ export type From = string | number | Date | 'start' | 'end'
  * A block to erase: its token, its height, or the block itself, as returned by a read or an append. A height means the
  * block that is at this height at the moment of the call.
  */
-export type BlockToErase = string | Height | { readonly height: Height, readonly token: string }
+export type RecordToErase = string | Height | { readonly height: Height, readonly token: string }
 
 const TIME_WORDS = 'a Date, microseconds since 1970, or text such as 2030-01-31T12:00 or 24h'
 
@@ -29,7 +29,7 @@ export const height: Validator<Height> = whole(0)
 export const partitionNumber = whole(0, PARTITIONS_MAX - 1)
 export const token = custom<string>('a token', isToken)
 export const heightOrToken = custom<Height | string>('a height or a token', value => isHeight(value) || isToken(value))
-export const blockToErase = custom<BlockToErase>('a height, a token or a block', value => {
+export const blockToErase = custom<RecordToErase>('a height, a token or a record', value => {
   const block = typeof value === 'object' && value !== null ? value as { height?: unknown, token?: unknown } : {}
   return isHeight(value) || isToken(value) || (isHeight(block.height) && isToken(block.token))
 })
@@ -105,7 +105,7 @@ function isToken (value: unknown): boolean {
 }
 
 /**
- * Who must confirm the blocks that a reader returns: a majority of the segment's shards, or just the node that sends
+ * Who must confirm the records that a reader returns: a majority of the segment's copies, or just the node that sends
  * them.
  */
 export type Trust = 'majority' | 'node'

@@ -32,7 +32,7 @@ export interface ClusterFile {
   readonly genesis: Genesis
   readonly nodes: readonly ClusterNode[]
   /**
-   * the file was written by a node that joined: the other nodes' addresses may be old, and the genesis' shards may have
+   * the file was written by a node that joined: the other nodes' addresses may be old, and the genesis' copies may have
    * left
    */
   readonly isJoined?: true
@@ -119,7 +119,7 @@ export function parseCluster (text: string): ClusterFile {
   }
   for (const { peerId, incarnation } of genesis.descriptor.shards) {
     if (joined !== true && !nodes.some(node => node.peerId === peerId && node.incarnation === incarnation)) {
-      throw new InvalidArgumentError(`nodes: ${peerId} (${incarnation}), a shard of the genesis, is not among them`)
+      throw new InvalidArgumentError(`nodes: ${peerId} (${incarnation}), one of the first nodes, is not among them`)
     }
   }
 

@@ -121,7 +121,7 @@ export interface StreamView {
     readonly atMs: number
   } | undefined
   /** undefined in the first second */
-  readonly blocksPerSecond: number | undefined
+  readonly recordsPerSecond: number | undefined
   /** true if the live tail shows only some of the blocks that were read */
   readonly isSample: boolean
   /** blocks that were left out because the page couldn't keep up */

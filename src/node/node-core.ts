@@ -236,7 +236,7 @@ export class NodeCore<C = unknown> {
   }
 
   /** URL of the node's health checks and metrics */
-  get http (): string | undefined {
+  get metrics (): string | undefined {
     return this.#parts.endpoint?.url
   }
 

@@ -13,7 +13,7 @@ export interface HttpAddress {
 }
 
 /**
- * Parses `[host:]port`, the format of `--http`; without a host only loopback, with `*` all addresses. @throws
+ * Parses `[host:]port`, the format of `--metrics`; without a host only loopback, with `*` all addresses. @throws
  * {InvalidArgumentError}
  */
 export function parseHttpAddress (text: string): HttpAddress {

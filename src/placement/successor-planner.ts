@@ -103,7 +103,7 @@ export class SuccessorPlanner {
   /**
    * Reserves space for the next segment. Concurrent calls share one attempt.
    *
-   * @throws {NoRoomError} if less than a majority could reserve space
+   * @throws {NoSpaceError} if less than a majority could reserve space
    */
   async prepare (
     { settings = this.#options.descriptor.settings, master, keptFrom, isFull = false }: Successor = {}

@@ -10,7 +10,7 @@ import type { Role, ShardIndex } from './types.js'
 export interface ShardStatus {
   readonly role: Role
   readonly epoch: Epoch
-  /** the master of the epoch, as far as this shard knows */
+  /** the master of the epoch, as far as this copy knows */
   readonly master?: ShardIndex
   /** the master's `end` at its election; only set on a master */
   readonly start?: Height
@@ -19,21 +19,21 @@ export interface ShardStatus {
   readonly commitEnd: Height
   /** see `isEndKnown` */
   readonly endKnown: boolean
-  /** the epoch since which this shard is in doubt (rule 10); undefined if it isn't */
+  /** the epoch since which this copy is in doubt (rule 10); undefined if it isn't */
   readonly doubt?: Epoch
-  /** bytes left for frames of data */
+  /** bytes left for batches of data */
   readonly room: number
-  /** the log ends with producers' blocks or the seal: appends of data are rejected */
+  /** the log ends with producers' records or the seal: appends of data are rejected */
   readonly sealing: boolean
   readonly sealAppended: boolean
   /** the certificate exists, and the whole log is on disk */
   readonly sealCertified: boolean
   /** see `needsSeal` */
   readonly needsSeal: boolean
-  /** as master of a sealed segment: shards that haven't confirmed the certificate yet */
+  /** as master of a sealed segment: copies that haven't confirmed the certificate yet */
   readonly uncertified: readonly ShardIndex[]
   /**
-   * as master: how many blocks each shard lacks on its disk; undefined for a shard that hasn't answered in this epoch
+   * as master: how many records each copy lacks on its disk; undefined for a copy that hasn't answered in this epoch
    */
   readonly lag: readonly (number | undefined)[]
 }

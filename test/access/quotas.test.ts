@@ -11,7 +11,7 @@ const ORDERS = 'the id of orders'
 
 describe('a rate quota', () => {
   const clock = new ManualClock()
-  const quotas: Array<Quota | undefined> = [{ bytesPerSecond: 1000, blocksPerSecond: 10 }, undefined, {
+  const quotas: Array<Quota | undefined> = [{ bytesPerSecond: 1000, recordsPerSecond: 10 }, undefined, {
     bytesPerSecond: 500
   }]
   let rules: Rules
@@ -60,7 +60,7 @@ describe('a rate quota', () => {
   it('also limits blocks, however small they are', () => {
     access.rates.count('a', 'append', ORDERS, { bytes: 30, blocks: 30 })
 
-    expect(access.rates.over('a', 'append', ORDERS)).to.include({ what: 'blocks a second', limit: 10 })
+    expect(access.rates.over('a', 'append', ORDERS)).to.include({ what: 'records a second', limit: 10 })
   })
 
   it('lets a request that has begun overdraw it by 8 MiB or 65,536 blocks', () => {
@@ -68,7 +68,7 @@ describe('a rate quota', () => {
     access.rates.count('a', 'append', ORDERS, { bytes: 1000 + 8 * 1024 * 1024, blocks: 10 + 65_536 })
     expect(over()).to.equal(undefined)
     access.rates.count('a', 'append', ORDERS, { bytes: 0, blocks: 1 })
-    expect(over()).to.equal('blocks a second')
+    expect(over()).to.equal('records a second')
     access.rates.count('a', 'append', ORDERS, { bytes: 1, blocks: 0 })
     expect(over()).to.equal('bytes a second')
   })
@@ -115,7 +115,7 @@ describe('changes to streams under a quota', () => {
   const rules = rulesOf([['@team', 'create', 'ord*'], ['free', 'create', '*']])
   rules.groups.set('@team', ['a', 'b', 'free'])
   for (const [key, rule] of [...rules.rules].slice(0, 1)) {
-    rules.rules.set(key, { ...rule, quota: { roomBytes: 1_000_000 } })
+    rules.rules.set(key, { ...rule, quota: { diskSpaceBytes: 1_000_000 } })
   }
   let rates: ChangeRates
 

@@ -211,7 +211,7 @@ describe('open shards that are lost', () => {
     })
     await tail.settled()
     for (const type of ['vote', 'appendAnswer']) {
-      expect(nodes[0].log.lines.some(line => line.includes('is not a shard of segment') && line.includes(type)), type)
+      expect(nodes[0].log.lines.some(line => line.includes('has no copy of segment') && line.includes(type)), type)
         .to.equal(true)
     }
     expect(tail.epoch).to.be.below(1000)

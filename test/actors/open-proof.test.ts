@@ -137,8 +137,8 @@ describe('a node that is asked to open a segment', () => {
 
   it('rejects a certificate of a minority, and one that counts a shard twice', async () => {
     const { certificate } = request.openProof
-    expect(await forged({}, sign(signer(0), certificate))).to.match(/1 of 3 shards are no majority/)
-    expect(await forged({ signatures: [] })).to.match(/0 of 3 shards are no majority/)
+    expect(await forged({}, sign(signer(0), certificate))).to.match(/1 of 3 copies are no majority/)
+    expect(await forged({ signatures: [] })).to.match(/0 of 3 copies are no majority/)
     expect(await forged({}, sign(signer(0), certificate), sign(signer(0), certificate))).to.match(/signed twice/)
   })
 

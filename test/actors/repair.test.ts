@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { ClosedError, CommittedBlocksLostError, CorruptSegmentError, FileFailedError } from '../../src/base/errors.js'
+import { ClosedError, CommittedRecordsLostError, CorruptSegmentError, FileFailedError } from '../../src/base/errors.js'
 import { SealReason } from '../../src/chain/index.js'
 import { INDEX_HEADER_BYTES } from '../../src/storage/segments/sealed-index.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
@@ -134,11 +134,11 @@ describe('a damaged sealed shard', () => {
     const segment = world.segment(stream, 0)
     const isRefused = (): boolean =>
       node.log.lines.some(line =>
-        line.includes('will retry: %e copy segment') && line.includes('have lost committed blocks')
+        line.includes('will retry: %e copy segment') && line.includes('have lost committed records')
       )
     await node.runtime.sealedSegments.quarantine(
       (await node.runtime.sealedSegments.readRecord(segment))!,
-      new CommittedBlocksLostError(segment, 0, 5)
+      new CommittedRecordsLostError(segment, 0, 5)
     )
     await eventually('the others have a copy', isRefused)
     await node.stop()

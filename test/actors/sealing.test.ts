@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import fc from 'fast-check'
 import { Sealing } from '../../src/actors/shard/sealing.js'
-import { NoRoomError, QuotaError, StreamUnavailableError } from '../../src/base/errors.js'
+import { NoSpaceError, QuotaError, StreamUnavailableError } from '../../src/base/errors.js'
 import { SealReason } from '../../src/chain/index.js'
 import { ManualClock } from '../manual-clock.js'
 import { memoryLog } from './fixtures.js'
@@ -66,7 +66,7 @@ describe("a segment whose successor exceeds the stream's quota", () => {
             throw new StreamUnavailableError('a stream')
           }
           if (roomBytes === 0) {
-            throw new NoRoomError(100, roomBytes)
+            throw new NoSpaceError(100, roomBytes)
           }
           return { shards: next.map(peerId => ({ peerId })), promised: next }
         },
@@ -238,7 +238,7 @@ describe("a segment whose successor exceeds the stream's quota", () => {
     sealing.start(SealReason.trimmed, replyAs('trim') as Reply<undefined>)
     sealing.start(SealReason.moved, replyAs('move') as Reply<undefined>)
     await pass(4_000)
-    expect(told).to.deep.equal(['append NoRoomError', 'trim NoRoomError', 'move NoRoomError'])
+    expect(told).to.deep.equal(['append NoSpaceError', 'trim NoSpaceError', 'move NoSpaceError'])
     roomBytes = 100
     await pass(500)
     expect(seals).to.have.length(1)

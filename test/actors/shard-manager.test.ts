@@ -2,7 +2,7 @@ import { expect } from 'chai'
 import type { ShardManager } from '../../src/actors/lifecycle/shard-manager.js'
 import { SealReason, decodeGenesis, encodeGenesis, streamIdOf } from '../../src/chain/index.js'
 import { systemClock } from '../../src/base/clock.js'
-import { ClosedError, CorruptSegmentError, NoRoomError } from '../../src/base/errors.js'
+import { ClosedError, CorruptSegmentError, NoSpaceError } from '../../src/base/errors.js'
 import { NodeReadService } from '../../src/node/services/read-service.js'
 import { MemoryStorage } from '../storage/memory-storage.js'
 import {
@@ -73,7 +73,7 @@ describe('a shard manager', () => {
       ...firstDescriptor,
       capacity: 1024 * 1024,
       shards: [{ peerId, incarnation, zone }],
-      settings: { ...settings, replication: 1, segmentBytes: 1024 * 1024, frameBytesMax: 100_000 }
+      settings: { ...settings, replication: 1, segmentBytes: 1024 * 1024, batchBytesMax: 100_000 }
     }
     genesisBytes = encodeGenesis({ ...genesis, descriptor })
     stream = streamIdOf(genesisBytes)
@@ -90,7 +90,7 @@ describe('a shard manager', () => {
     let refused = 0
     storage.create = async header => {
       if (++refused <= 2) {
-        throw new NoRoomError(header.descriptor.capacity, 0)
+        throw new NoSpaceError(header.descriptor.capacity, 0)
       }
       return await create(header)
     }
@@ -117,7 +117,7 @@ describe('a shard manager', () => {
     const seal = store.seal.bind(store)
     store.seal = async () => {
       store.seal = seal
-      throw new NoRoomError(1, 0)
+      throw new NoSpaceError(1, 0)
     }
 
     await shards.tail(stream)!.seal(SealReason.moved)
@@ -134,7 +134,7 @@ describe('a shard manager', () => {
     storage = await storage.reopen()
     const open = storage.open.bind(storage)
     storage.open = async () => {
-      throw new NoRoomError(1, 0)
+      throw new NoSpaceError(1, 0)
     }
     await start()
 
@@ -150,7 +150,7 @@ describe('a shard manager', () => {
     const create = storage.create.bind(storage)
     storage.create = async () => {
       storage.create = create
-      throw new NoRoomError(1, 0)
+      throw new NoSpaceError(1, 0)
     }
     runtime.events.emit(
       'stream:named',
@@ -164,14 +164,14 @@ describe('a shard manager', () => {
     const another = encodeGenesis({ ...decodeGenesis(genesisBytes), nonce: 'ab'.repeat(16) })
     const segment = streamIdOf(another)
     storage.putSegmentEntries = async () => {
-      throw new NoRoomError(1, 0)
+      throw new NoSpaceError(1, 0)
     }
     expect(
       await shards.open({ segment, openProof: { genesisBytes: another, producersFrames: [] } }).then(
         () => undefined,
         (err: unknown) => err
       )
-    ).to.be.instanceOf(NoRoomError)
+    ).to.be.instanceOf(NoSpaceError)
     await runtime.stopShards()
     storage = await storage.reopen()
     expect((await storage.shard(segment))?.state).to.equal('opened')
@@ -245,7 +245,7 @@ describe('a shard manager', () => {
       return shards.tail(segment)!
     })) as [SegmentOwner, SegmentOwner]
     failing.close = async () => {
-      throw new NoRoomError(1, 0)
+      throw new NoSpaceError(1, 0)
     }
     const close = slow.close.bind(slow)
     slow.close = async () => {
@@ -255,7 +255,7 @@ describe('a shard manager', () => {
       await close()
     }
 
-    expect(await runtime.stopShards().then(() => undefined, (err: unknown) => err)).to.be.instanceOf(NoRoomError)
+    expect(await runtime.stopShards().then(() => undefined, (err: unknown) => err)).to.be.instanceOf(NoSpaceError)
     expect(runtime.sealedSegments.stopped).to.equal(true)
     expect((await storage.shard(slow.segment))!.unsyncedBoot).to.equal(undefined)
     runtime = make()

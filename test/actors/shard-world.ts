@@ -300,7 +300,7 @@ export class ShardWorld {
       name,
       replication,
       segmentBytes: SEGMENT_BYTES,
-      frameBytesMax: SEGMENT_BYTES / 8,
+      batchBytesMax: SEGMENT_BYTES / 8,
       durability: 'sync' as const,
       writers: ['*'],
       readers: ['*'],

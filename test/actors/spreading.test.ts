@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { NoRoomError } from '../../src/base/errors.js'
+import { NoSpaceError } from '../../src/base/errors.js'
 import { MasterBalancer } from '../../src/actors/maintenance/master-balancer.js'
 import { systemClock } from '../../src/base/clock.js'
 import { eventually } from '../cluster/eventually.js'
@@ -89,7 +89,7 @@ describe('masterships that only a node with a full disk could take', () => {
       let refused = 0
       world.nodes[3]!.storage.reserve = async ({ capacity }) => {
         refused++
-        throw new NoRoomError(capacity, 0)
+        throw new NoSpaceError(capacity, 0)
       }
       const streams: StreamId[] = []
       for (let index = 0; index < STREAMS; index++) {

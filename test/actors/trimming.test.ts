@@ -4,7 +4,7 @@ import { trimmedTo } from '../../src/actors/maintenance/trimmer.js'
 import { trimBefore } from '../../src/node/services/stream-changes.js'
 import { producer, unplacedFrame } from '../chain/examples.js'
 import { systemClock } from '../../src/base/clock.js'
-import { NoRoomError, NotMasterError, TrimmedError } from '../../src/base/errors.js'
+import { NoSpaceError, NotMasterError, TrimmedError } from '../../src/base/errors.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { SEGMENT_BYTES, ShardWorld } from './shard-world.js'
 import type { Clock } from '../../src/base/clock.js'
@@ -357,7 +357,7 @@ describe('expired data', () => {
     await world.fill(stream, 2, nodes)
     const late = nodes.find(node => node !== world.masterOf(stream))!
     late.runtime.trimmer.reserve = async () => {
-      throw new NoRoomError(SEGMENT_BYTES, 0)
+      throw new NoSpaceError(SEGMENT_BYTES, 0)
     }
     await world.fill(stream, 4, nodes)
 
@@ -384,7 +384,7 @@ describe('expired data', () => {
       capacity: 2 * SEGMENT_BYTES,
       expiresAtMs: Number.MAX_SAFE_INTEGER
     }
-    expect(await failureOf(trimmer.reserve(reservation))).to.be.instanceOf(NoRoomError)
+    expect(await failureOf(trimmer.reserve(reservation))).to.be.instanceOf(NoSpaceError)
     expect(files(nodes[0]!)).to.deep.equal([0, 1, 2])
 
     await trim(2)

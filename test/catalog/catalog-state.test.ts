@@ -101,7 +101,7 @@ describe("the catalog's state", () => {
         pattern: patterns,
         until: fc.option(fc.integer({ min: START, max: START + 100 * SECOND }), { nil: undefined }),
         quota: fc.option(
-          fc.record({ streams: fc.constantFrom(1, 2), roomBytes: fc.constantFrom(undefined, 512 * MEBI) }),
+          fc.record({ streams: fc.constantFrom(1, 2), diskSpaceBytes: fc.constantFrom(undefined, 512 * MEBI) }),
           { nil: undefined }
         )
       }).map(granted => ({ granted })),
@@ -196,7 +196,7 @@ describe("the catalog's state", () => {
             rights: ['create', 'read'],
             pattern: 'team-a.*',
             until: START + SECOND,
-            quota: { roomBytes: 1024 ** 3 }
+            quota: { diskSpaceBytes: 1024 ** 3 }
           }
         },
         START,
@@ -489,7 +489,7 @@ describe('quotas in the catalog', () => {
 
   it("consumer groups, which nodes create, count against the quota of their stream's creator", () => {
     const group = (name: string): CatalogCommand => streamNamed(NODE, groupStreamName('team.a', name))
-    apply(state, bounded(ALICE, 'team.a', { streams: 2, roomBytes: 3 * ofFirst }), streamNamed(ALICE, 'team.a'))
+    apply(state, bounded(ALICE, 'team.a', { streams: 2, diskSpaceBytes: 3 * ofFirst }), streamNamed(ALICE, 'team.a'))
     expect(apply(state, group('first'))).to.deep.equal([undefined])
     expect(partOf(state, streams).byName.get(groupStreamName('team.a', 'first'))).to.include({ payer: ALICE })
     expect(apply(state, group('second'))[0]).to.be.instanceOf(QuotaError).that.includes({
@@ -498,11 +498,11 @@ describe('quotas in the catalog', () => {
       subject: ALICE
     })
 
-    apply(state, bounded(ALICE, 'team.a', { roomBytes: 3 * ofFirst }))
+    apply(state, bounded(ALICE, 'team.a', { diskSpaceBytes: 3 * ofFirst }))
     expect(apply(state, group('second'), group('third')).map(err => err?.name)).to.deep.equal([undefined, 'QuotaError'])
     // the quota of room holds for groups that are created after the grant has ended, too
     apply(state, revoke(OPERATOR, ALICE, 'team.a'))
-    expect(apply(state, group('third'))[0]).to.be.instanceOf(QuotaError).that.includes({ what: 'room' })
+    expect(apply(state, group('third'))[0]).to.be.instanceOf(QuotaError).that.includes({ what: 'disk space' })
   })
 
   it('a stream has a limited number of consumer groups, regardless of whose quota they count against', () => {
@@ -522,7 +522,7 @@ describe('quotas in the catalog', () => {
       signed(author, { streamGrown: { streamId, roomBytes } })
     const mustAsk = (bytes: number): boolean =>
       mustAskForRoom(partOf(state, access), partOf(state, streams).byId.get(id)!, Number(bytes), START)
-    apply(state, bounded(ALICE, '*', { roomBytes: 4 * ofFirst }), streamNamed(ALICE, 'a'))
+    apply(state, bounded(ALICE, '*', { diskSpaceBytes: 4 * ofFirst }), streamNamed(ALICE, 'a'))
 
     expect([mustAsk(ofFirst), mustAsk(2 * ofFirst)]).to.deep.equal([false, true])
     expect(apply(state, grown(ALICE, 2 * ofFirst))[0]).to.be.instanceOf(NotAllowedError)
@@ -542,7 +542,7 @@ describe('quotas in the catalog', () => {
   it('space that a stream no longer uses is available to other streams of its quota', () => {
     const { streamId } = hashOf(streamGenesis(ALICE, 'a'))
     const grown = (roomBytes: number): CatalogCommand => signed(NODE, { streamGrown: { streamId, roomBytes } })
-    apply(state, bounded(ALICE, '*', { roomBytes: 4 * ofFirst }), streamNamed(ALICE, 'a'), grown(4 * ofFirst))
+    apply(state, bounded(ALICE, '*', { diskSpaceBytes: 4 * ofFirst }), streamNamed(ALICE, 'a'), grown(4 * ofFirst))
     const returns = (bytes: number): boolean =>
       hasRoomToReturn(partOf(state, access), partOf(state, streams).byName.get('a')!, Number(bytes), START)
     expect([returns(3 * ofFirst), returns(2 * ofFirst)]).to.deep.equal([false, true])
@@ -556,7 +556,7 @@ describe('quotas in the catalog', () => {
       signed(NODE, { streamGrown: { streamId: hashOf(streamGenesis(ALICE, name)).streamId, roomBytes } })
     apply(
       state,
-      bounded(ALICE, '*', { roomBytes: 4 * ofFirst }),
+      bounded(ALICE, '*', { diskSpaceBytes: 4 * ofFirst }),
       streamNamed(ALICE, 'a'),
       streamNamed(ALICE, 'b'),
       revoke(OPERATOR, ALICE, '*')
@@ -597,7 +597,7 @@ describe('quotas in the catalog', () => {
 
     expect(wrong(['read'], { streams: 1 })).to.include('goes with the right create')
     expect(wrong(['create'], { bytesPerSecond: 1 })).to.include('goes with the right append or read')
-    expect(wrong(['append'], { blocksPerSecond: 0 })).to.include('invalid quota')
+    expect(wrong(['append'], { recordsPerSecond: 0 })).to.include('invalid quota')
   })
 })
 

@@ -164,7 +164,7 @@ for (const [name, chain] of chains) {
       const data = Array.from({ length: 75 }, (_, index) => Buffer.alloc(index ** 3 % 1_500, index))
       const { bytes } = withErased(unplacedFrame(data), 3, 31, 32, 74)
 
-      expect(linked(chain, bytes, data.length)).to.deep.equal(linked(pureChain, bytes, data.length) ?? 'a valid frame')
+      expect(linked(chain, bytes, data.length)).to.deep.equal(linked(pureChain, bytes, data.length) ?? 'a valid batch')
     })
 
     it('returns the hashes of the blocks before each multiple of 16 in height', () => {

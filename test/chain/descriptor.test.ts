@@ -10,7 +10,7 @@ import {
   encodeGenesis,
   encodeProducers,
   encodeSeal,
-  frameBytesMax,
+  batchBytesMax,
   isListed,
   majority,
   PEERS_MAX,
@@ -93,8 +93,8 @@ describe('descriptors', () => {
     ['replication above the limit of shards', withSettings({ replication: SHARDS_MAX + 1 }), /replication/],
     ['a segment size that is too small', withSettings({ segmentBytes: 65_535 }), /segment bytes/],
     ['a segment size that is no integer', withSettings({ segmentBytes: 70_000.5 }), /segment bytes/],
-    ['frames without room for a block', withSettings({ frameBytesMax: 135 }), /frame bytes/],
-    ['frames over the limit of all', withSettings({ frameBytesMax: 2 ** 20 + 1 }), /frame bytes/],
+    ['frames without room for a block', withSettings({ batchBytesMax: 135 }), /frame bytes/],
+    ['frames over the limit of all', withSettings({ batchBytesMax: 2 ** 20 + 1 }), /frame bytes/],
     ['a durability that there is not', withSettings({ durability: 'never' as 'sync' }), /durability/],
     ['a writer that is not a peer id', withSettings({ writers: ['somebody'] }), /writers/],
     ['too many readers', withSettings({ readers: new Array<string>(PEERS_MAX + 1).fill('*') }), /readers/],
@@ -148,10 +148,10 @@ describe('descriptors', () => {
   })
 
   it('limit frames to an eighth of the segment, to the settings, and to the maximum of any frame', () => {
-    expect(frameBytesMax({ capacity: 64 * 1024, settings })).to.equal(8192)
-    expect(frameBytesMax({ capacity: 64 * 1024 * 1024, settings })).to.equal(1024 * 1024)
-    expect(frameBytesMax({ capacity: 64 * 1024 * 1024, settings: { ...settings, frameBytesMax: 1000 } })).to.equal(1000)
-    expect(frameBytesMax({ capacity: 100_001, settings })).to.equal(12_496)
+    expect(batchBytesMax({ capacity: 64 * 1024, settings })).to.equal(8192)
+    expect(batchBytesMax({ capacity: 64 * 1024 * 1024, settings })).to.equal(1024 * 1024)
+    expect(batchBytesMax({ capacity: 64 * 1024 * 1024, settings: { ...settings, batchBytesMax: 1000 } })).to.equal(1000)
+    expect(batchBytesMax({ capacity: 100_001, settings })).to.equal(12_496)
   })
 
   it('have majorities of more than half', () => {

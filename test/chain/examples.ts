@@ -62,7 +62,7 @@ export const settings: Settings = {
   name: 'orders',
   replication: 3,
   segmentBytes: 64 * 1024 * 1024,
-  frameBytesMax: 1024 * 1024,
+  batchBytesMax: 1024 * 1024,
   durability: 'sync',
   writers: ['*'],
   readers: ['*'],
@@ -101,7 +101,7 @@ export const laterDescriptor: Descriptor = {
     ...settings,
     durability: 'interval',
     segmentBytes: 1024 * 1024,
-    frameBytesMax: 100_000,
+    batchBytesMax: 100_000,
     writers: [signer(0).peerId, signer(1).peerId],
     retention: { bytes: 10_000_000_000, ageMs: 86_400_000, segments: 3 }
   },

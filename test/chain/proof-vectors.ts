@@ -1,9 +1,8 @@
 /** The test vectors that all verifiers of proofs share. `scripts/build/proof-vectors.ts` writes them. */
 import { join } from 'node:path'
 import { CatenaryError } from '../../src/base/errors.js'
-import { decodeRecord, toBase64, verifyProofFile } from '../../src/chain/index.js'
+import { verifyProofFile } from '../../src/chain/index.js'
 import { verifySignature } from './examples.js'
-import type { StreamRecord } from '../../src/chain/index.js'
 
 export const VECTORS_FILE = join(import.meta.dirname, '../../../examples/verify/vectors.json')
 
@@ -11,7 +10,7 @@ export interface ProofVector {
   readonly name: string
   readonly stream: string
   readonly recoveries: readonly string[]
-  /** the records, with their bytes in base64 */
+  /** the records, in their JSON form */
   readonly expected: readonly object[] | 'invalid'
   readonly proof: string
 }
@@ -20,14 +19,9 @@ export interface ProofVector {
 export async function answerTo (
   { proof, stream, recoveries }: Omit<ProofVector, 'expected'>
 ): Promise<ProofVector['expected']> {
-  const text = (bytes?: Uint8Array): string | null => bytes == null ? null : toBase64(bytes)
   try {
-    const { blocks, content } = await verifyProofFile(proof, verifySignature, { stream, recoveries })
-    return blocks.map(({ height, data }) => {
-      const record: StreamRecord = content === 'records' ? decodeRecord(data) : { headers: [], value: data }
-      const headers = record.headers.map(({ name, value }) => ({ name, value: text(value) }))
-      return { offset: height, key: text(record.key), headers, value: text(record.value) }
-    })
+    const { records } = await verifyProofFile(proof, verifySignature, { stream, recoveries })
+    return records.map(record => record.toJSON())
   } catch (err) {
     if (err instanceof CatenaryError) {
       return 'invalid'

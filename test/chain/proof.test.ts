@@ -76,8 +76,8 @@ describe('a proof', () => {
       shardCount: 3,
       signers: [signer(2).peerId, signer(3).peerId]
     })
-    expect(proven.blocks.map(({ data }) => Buffer.from(data).toString())).to.deep.equal(['six'])
-    expect(proven.blocks[0]).to.include({
+    expect(proven.records.map(({ data }) => Buffer.from(data).toString())).to.deep.equal(['six'])
+    expect(proven.records[0]).to.include({
       token: formatToken(idToHash(segment), fourth!.lastHash),
       height: 7,
       timestamp: fourth!.timestamp
@@ -120,7 +120,7 @@ describe('a proof', () => {
 
   it('can cover a part of a frame, several frames, and blocks of an earlier segment', async () => {
     const text = async (from: number, to: number): Promise<string[]> =>
-      (await verifyProof(await stream.proof(from, to), verifySignature)).blocks.map(({ data }) =>
+      (await verifyProof(await stream.proof(from, to), verifySignature)).records.map(({ data }) =>
         Buffer.from(data).toString()
       )
 
@@ -141,7 +141,7 @@ describe('a proof', () => {
     for (let height = 2; height < long.end; height++) {
       const proof = await long.proof(height, height + 1)
       expect(
-        (await verifyProof(proof, verifySignature)).blocks.map((
+        (await verifyProof(proof, verifySignature)).records.map((
           { height, data }
         ) => [height, String(Buffer.from(data))])
       ).to.deep.equal([[height, texts[height]]])
@@ -154,7 +154,7 @@ describe('a proof', () => {
   it('can cover only a hash, without a block', async () => {
     const proven = await verifyProof(await stream.proof(8, 8), verifySignature)
 
-    expect(proven.blocks).to.deep.equal([])
+    expect(proven.records).to.deep.equal([])
     expect(hashToId(proven.hash)).to.equal(hashToId(stream.frames.at(-1)!.lastHash))
   })
 
@@ -162,7 +162,7 @@ describe('a proof', () => {
     const { certificate } = await stream.seal(undefined)
     const proof = await stream.proof(7, 8, { receipt: certificate, seals: stream.seals.slice(0, -1) })
 
-    expect((await verifyProof(proof, verifySignature)).blocks).to.have.length(1)
+    expect((await verifyProof(proof, verifySignature)).records).to.have.length(1)
     expect(await refusal({ ...proof, seals: stream.seals })).to.match(/ends the stream/)
   })
 
@@ -263,7 +263,7 @@ describe("a proof's file", () => {
     const file = encodeProof(await (await threeSegments()).proof(6, 8))
 
     expect(Buffer.from(encodeProof(decodeProof(file))).equals(file)).to.equal(true)
-    expect((await verifyProofFile(file, verifySignature)).blocks).to.have.length(2)
+    expect((await verifyProofFile(file, verifySignature)).records).to.have.length(2)
   })
 
   it('is rejected with any byte of it changed, naming the invalid part', async () => {

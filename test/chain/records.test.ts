@@ -2,10 +2,10 @@ import { expect } from 'chai'
 import fc from 'fast-check'
 import { MalformedRecordError } from '../../src/base/errors.js'
 import { checkRecord, decodeRecord, encodeRecord, hashOfKey, keyOfRecord } from '../../src/chain/index.js'
-import type { StreamRecord } from '../../src/chain/index.js'
+import type { RecordParts } from '../../src/chain/index.js'
 
 const bytes = (text: string): Uint8Array => new Uint8Array(Buffer.from(text))
-const plain = ({ key, headers, value, time }: StreamRecord): object => ({
+const plain = ({ key, headers, value, time }: RecordParts): object => ({
   time,
   key: key == null ? undefined : Buffer.from(key).toString('hex'),
   headers: headers.map(({ name, value }) => [name, value == null ? undefined : Buffer.from(value).toString('hex')]),
@@ -13,7 +13,7 @@ const plain = ({ key, headers, value, time }: StreamRecord): object => ({
 })
 
 /** Bytes as `docs/reference/formats.md` gives them, what they mean, and nothing else. */
-const GOLDEN: ReadonlyArray<readonly [what: string, hex: string, record: StreamRecord]> = [
+const GOLDEN: ReadonlyArray<readonly [what: string, hex: string, record: RecordParts]> = [
   ['a value alone', '00 00 00 68 65 6c 6c 6f', { headers: [], value: bytes('hello') }],
   ['an empty value, and an empty key', '00 01 00', { key: bytes(''), headers: [], value: bytes('') }],
   ['a tombstone', '01 05 75 73 65 72 00', { key: bytes('user'), headers: [] }],
@@ -96,7 +96,7 @@ describe('a record', () => {
   it('is decoded or rejected, whatever the bytes, by both implementations alike', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 40 }), data => {
-        let record: StreamRecord | undefined
+        let record: RecordParts | undefined
         try {
           record = decodeRecord(data)
         } catch (err) {

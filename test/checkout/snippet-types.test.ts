@@ -15,7 +15,7 @@ const CONTEXT = `
   declare const orders: import('catenary').Stream
   declare const peers: string[], order: string
   declare const database: any, logger: Console
-  declare function amountOf (block: import('catenary').StreamBlock): number
+  declare function amountOf (block: import('catenary').StreamRecord): number
   declare function handle (delivery: import('catenary').Delivery): void
   declare function charge (delivery: import('catenary').Delivery): void
   declare module '*/service.mjs' {
@@ -31,8 +31,8 @@ const CONTEXT = `
 /** JavaScript can't pass a type argument to `json()`, so its result is left unchecked. */
 const UNTYPED_JSON = `
   export {}
-  declare module '../../../src/client/read/block.js' {
-    interface StreamBlock<V> { json (): any }
+  declare module '../../../src/client/read/stream-record.js' {
+    interface StreamRecord<V> { json (): any }
   }
 `
 

@@ -127,7 +127,7 @@ describe('catenary append', () => {
       expect(stdout).to.equal('')
       const [error, done, next, skip, ...more] = stderr.split('\n')
       expect(error).to.match(/^catenary: TooLarge: Line 3 /)
-      expect(done).to.match(/^appended 2 blocks at heights 0 to 1, up to line 2 /).and.contain(await lastToken())
+      expect(done).to.match(/^appended 2 records at heights 0 to 1, up to line 2 /).and.contain(await lastToken())
       expect(next).to.match(/^a pipe can't be read again\. .* --skip-lines 2$/)
       expect(skip).to.match(/ --skip-lines 3$/)
       expect(more).to.deep.equal([''])
@@ -162,7 +162,7 @@ describe('catenary append', () => {
       await write('b', 'three\nfour\nfive')
       expect(await shell.run('append orders a b --skip-lines 4')).to.include({ code: 0 })
       expect(await lines()).to.deep.equal(['one', 'two', 'three', 'four', 'five'])
-      expect((await shell.run('append orders a b --skip-lines 5')).stderr).to.match(/^appended 0 blocks in /)
+      expect((await shell.run('append orders a b --skip-lines 5')).stderr).to.match(/^appended 0 records in /)
       expect((await shell.run('append orders a b --skip-lines 6')).stderr).to.match(
         /^catenary: InvalidArgument: .*6 lines/
       )
@@ -174,7 +174,7 @@ describe('catenary append', () => {
 
       expect(code).to.equal(1)
       expect(stderr).to.match(
-        /^catenary: Protocol: the input ends within record 3\nappended 2 blocks .*, up to record 2 of standard input; .*\n.* --skip-lines 2\n$/
+        /^catenary: Protocol: the input ends within record 3\nappended 2 records .*, up to record 2 of standard input; .*\n.* --skip-lines 2\n$/
       )
       expect(await lines()).to.deep.equal(['one', 'two'])
       expect(await shell.run('append orders --binary --skip-lines 2', input)).to.include({ code: 0 })
@@ -200,7 +200,7 @@ describe('catenary append', () => {
       // a user who types, or follows a source, has no other way to end the input
       expect(code).to.equal(0)
       expect(stderr).to.match(
-        /^interrupted\nappended 2 blocks at heights 0 to 1, up to line 2 of standard input; .*\n.*incomplete.*\n.* --skip-lines 2\n$/
+        /^interrupted\nappended 2 records at heights 0 to 1, up to line 2 of standard input; .*\n.*incomplete.*\n.* --skip-lines 2\n$/
       )
       shell.interrupt = new AbortController()
       expect(await lines()).to.deep.equal(['one', 'two'])
@@ -211,7 +211,7 @@ describe('catenary append', () => {
 
       expect(code).to.equal(1)
       expect(stderr).to.contain('--skip-lines 1 and another file for --proof').and.contain('to r.json')
-      expect((await shell.run('verify-proof r.json')).stdout).to.match(/^r\.json is consistent: 1 block .* orders/)
+      expect((await shell.run('verify-proof r.json')).stdout).to.match(/^r\.json is consistent: 1 record .* orders/)
     })
 
     it('reports it if everything was appended but the proof is missing', async () => {
@@ -222,7 +222,7 @@ describe('catenary append', () => {
 
       expect(code).to.equal(1)
       expect(stderr).to.match(
-        /^catenary: InvalidCertificate: .*\nappended 2 blocks at heights 0 to 1, up to line 2 .*\n.*without a proof.*\n$/
+        /^catenary: InvalidCertificate: .*\nappended 2 records at heights 0 to 1, up to line 2 .*\n.*without a proof.*\n$/
       )
     })
 

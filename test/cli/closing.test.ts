@@ -28,7 +28,7 @@ describe('the end of an append on the command line', () => {
 
     const err = await closing
     expect(err).to.be.instanceOf(ClosedError)
-    expect(err.message).to.match(/1 block was.*none was written/)
+    expect(err.message).to.match(/1 record was.*none was written/)
     expect(getEventListeners(interrupt.signal, 'abort')).to.have.length(0)
     await client.close()
   })

@@ -29,7 +29,7 @@ async function read (
 
 describe('the input of an append', () => {
   const interrupt = new AbortController().signal
-  const options: InputOptions = { binary: false, crlf: false, skip: 0, blockBytesMax: 100, interrupt }
+  const options: InputOptions = { binary: false, crlf: false, skip: 0, recordBytesMax: 100, interrupt }
 
   it('knows where each block came from, over all sources and what was skipped of them', async () => {
     const input = new BlockInput([

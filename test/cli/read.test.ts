@@ -41,7 +41,7 @@ describe('catenary read', () => {
       expect(open).to.include({ code: 0, stdout: '' })
       expect(await shell.run('read orders --from end --limit 1')).to.include({ code: 0, stdout: '' }).and.to.have
         .property('stderr').that.contains('--last 1')
-      expect(open.stderr).to.match(/orders ends at height 3, and its last block was written at /)
+      expect(open.stderr).to.match(/orders ends at height 3, and its last record was written at /)
     }
     await shell.run('stream lock orders')
     for (const place of ['900', '2200-01-01']) {

@@ -18,7 +18,7 @@ describe('catenary with a stream of records', () => {
     expect((await shell.run('append prices', 'apple:1\n')).stderr)
       .to.match(/the line "apple:1" has no key.* --key-separator ':'\nnothing was appended\n/)
     expect((await shell.run('append prices --key-separator :', 'apple:1\npear\nplum:2\n')).stderr)
-      .to.match(/the line "pear" has no key.* --key-separator.*\nappended 1 block [^]* use --skip-lines 2\n$/)
+      .to.match(/the line "pear" has no key.* --key-separator.*\nappended 1 record [^]* use --skip-lines 2\n$/)
   })
 
   it('appends lines with keys, headers and tombstones, and prints what is asked for', async () => {
@@ -127,7 +127,7 @@ describe('catenary with a stream of records', () => {
     const input = Buffer.concat(blocks.flatMap(block => [Buffer.from([block.length, 0, 0, 0]), block]))
     const { code, stderr } = await shell.run('append users --binary --encoded', input)
     expect(code).to.equal(1)
-    expect(stderr).to.match(/appended 1 block at height 0, up to record 1 /).and.contain('--skip-lines 2\n').and.not
+    expect(stderr).to.match(/appended 1 record at height 0, up to record 1 /).and.contain('--skip-lines 2\n').and.not
       .contain('may have been written')
     expect((await shell.run('append users --binary --encoded --skip-lines 2', input)).code).to.equal(0)
     expect((await shell.run('read users')).stdout).to.equal('v\nw\n')

@@ -63,7 +63,7 @@ describe('the commands on a recovered stream', () => {
     expect(await shell.run(publish)).to.include({ code: 1 })
     expect(await shell.run(`${publish} --recovery ${id}`)).to.include({ code: 0 })
     expect((await shell.run('stream verify orders --log public')).stdout).to.include(
-      '1 block in it could not be compared'
+      '1 record in it could not be compared'
     )
   })
 

@@ -49,7 +49,7 @@ describe('the command line', () => {
         [`node --data d --operator ${PEER}`, '--expect'],
         ['node --data d --zone a', '--zone'],
         ['node --data d --trim-delay 20', '--trim-delay: 20 has no unit: write 20s,'],
-        ['node --data d --http here', '--http: invalid value here: expected a port'],
+        ['node --data d --metrics here', '--metrics: invalid value here: expected a port'],
         ['node --data d --tls-cert c --tls-key k', '--tls-cert requires --kafka'],
         ['node --data d --etcd-key k', '--etcd-key requires --etcd-cert'],
         ['node --data d --console-host h', '--console-host requires --console'],
@@ -66,7 +66,7 @@ describe('the command line', () => {
         ['stream create x --replication 1 --replication 2', '--replication'],
         ['stream create x --segment-size big', '--segment-size: invalid size big'],
         ['stream create x --segment-size 1KiB', '--segment-size: invalid size 1KiB'],
-        ['stream create x --frame-size 2MiB', '--frame-size: invalid size 2MiB'],
+        ['stream create x --batch-size 2MiB', '--batch-size: invalid size 2MiB'],
         ['stream create x --admins m!', '--admins: invalid peer id m!'],
         ['stream create x --durability some', '--durability: invalid value some'],
         ['stream create größe', '"größe"'],
@@ -312,7 +312,7 @@ describe('the command line', () => {
         [...first!.frames.slice(0, -1), ...last!.frames].reduce((sum, { length }) => sum + length, 0)
 
       const listed = JSON.parse((await shell.run('stream list --json')).stdout) as Listed[]
-      expect(listed.map(({ name, state, blocks, bytes }) => [name, state, blocks, bytes])).to.deep.equal([
+      expect(listed.map(({ name, state, entries: blocks, bytes }) => [name, state, blocks, bytes])).to.deep.equal([
         ['locked', 'locked', 5, bytesOf(locked!)],
         ['orders', 'open', 4, bytesOf(orders!)],
         ['part-9', 'open', 0, 0],
@@ -389,7 +389,7 @@ describe('the command line', () => {
 
       expect(code).to.equal(0)
       expect(rest).to.deep.equal([''])
-      expect(stderr).to.match(/^appended 3 blocks at heights 0 to 2 in .*\n$/)
+      expect(stderr).to.match(/^appended 3 records at heights 0 to 2 in .*\n$/)
       expect((await shell.run(`fetch ${second}`)).stdout).to.equal('two')
       expect(JSON.parse((await shell.run(`fetch ${third} --json`)).stdout)).to.include({
         height: 2,
@@ -561,7 +561,7 @@ describe('the command line', () => {
       expect(await shell.run('stream lock orders')).to.deep.equal({ code: 0, stdout: '', stderr: 'locked orders\n' })
       const { code, stdout } = await shell.run('stream verify orders')
       expect(code).to.equal(0)
-      expect(stdout).to.contain('verified orders: 3 blocks in 1 segment').and.contain('1 certificate').and.contain(
+      expect(stdout).to.contain('verified orders: 3 records in 1 segment').and.contain('1 certificate').and.contain(
         'the stream is locked'
       )
       expect(JSON.parse((await shell.run('stream verify orders --json')).stdout)).to.deep.include({
@@ -592,7 +592,7 @@ describe('the command line', () => {
         }
         expect((await shell.run('verify-proof one.json')).stderr).to.match(/--seals|the seals lead to/)
         expect(await shell.run('prove orders 17')).to.include({ code: 1 }).and.to.have.property('stderr').that.matches(
-          /BlockNotFound/
+          /RecordNotFound/
         )
         expect(await shell.run('prove orders nonsense')).to.include({ code: 2 })
       } finally {
@@ -605,7 +605,7 @@ describe('the command line', () => {
       try {
         const appended = await shell.run('append orders --proof r.json --tokens', 'one\ntwo\n')
         expect(appended).to.include({ code: 0 })
-        expect(appended.stderr).to.match(/r\.json, signed by 2 shards in epoch 1/)
+        expect(appended.stderr).to.match(/r\.json, signed by 2 copies in epoch 1/)
         shell.cluster.nodes.forEach(node => {
           node.kill()
         })
@@ -615,7 +615,7 @@ describe('the command line', () => {
         const [stream] = shell.cluster.logs.keys()
         const checked = await shell.run(`verify-proof r.json --input same --stream ${stream}`)
         expect(checked).to.include({ code: 0 })
-        expect(checked.stdout).to.match(/^r\.json is valid: 2 blocks of orders, .* 2 of 3 shards/).and.contain(
+        expect(checked.stdout).to.match(/^r\.json is valid: 2 records of orders, .* 2 of 3 shards/).and.contain(
           appended.stdout.split('\n')[1]
         )
         expect(checked.stdout).to.contain('2 of 3 signatures: one malicious node could get a contradicting receipt')
@@ -633,7 +633,7 @@ describe('the command line', () => {
           isStreamConfirmed: false
         })
         const unnamed = (await shell.run('verify-proof r.json')).stdout
-        expect(unnamed).to.contain('r.json is consistent: 2 blocks of a stream that its creator named orders').and
+        expect(unnamed).to.contain('r.json is consistent: 2 records of a stream that its creator named orders').and
           .contain('--stream <id>').and.not.contain('holds')
 
         expect(await shell.run('verify-proof r.json --input other')).to.include({ code: 1 }).and.to.have.property(

@@ -27,7 +27,7 @@ function report (index: number, connected: readonly number[], shards: Status['sh
       version: '1.2.3',
       levelMax: 1,
       level: 1,
-      roomBytes: 2 ** 44,
+      freeBytes: 2 ** 44,
       sealed: 100_000,
       shards,
       forks: []
@@ -142,14 +142,14 @@ describe('the status of a cluster', () => {
       problemsWith({ shards: [{ ...shard, role: 'follower' }] }),
       problemsWith({ shards: [{ ...shard, state: 'quarantined' }] }),
       problemsWith({ nodes: report(0, []).status!.nodes }),
-      problemsWith({ roomBytes: 0 }),
+      problemsWith({ freeBytes: 0 }),
       problemsWith({ overloadedMs: 9_000 }),
       problemsWith({ servesKafka: true }),
       problemsWith({}, new Error('too late'))
     ]).to.deep.equal([
       [],
       ['1 stream has no master'],
-      ['1 shard has reported a problem'],
+      ['1 copy has reported a problem'],
       ['1 node has no connection to a running node'],
       ['1 node has almost no free disk space'],
       ['1 node has too much load'],

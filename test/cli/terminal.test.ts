@@ -135,7 +135,7 @@ describe('the output of a command', () => {
 
   it('keeps text from other peers on one line', async () => {
     const screen = new Screen(false)
-    outputTo(screen).say({}, ['paused: no disk\n  appended 5 blocks', 'next'])
-    expect(screen.text).to.equal('paused: no disk appended 5 blocks\nnext\n')
+    outputTo(screen).say({}, ['paused: no disk\n  appended 5 records', 'next'])
+    expect(screen.text).to.equal('paused: no disk appended 5 records\nnext\n')
   })
 })

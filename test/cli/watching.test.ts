@@ -70,13 +70,13 @@ describe('watching on the command line', () => {
 
     expect(busiest(before, now, 2)).to.deep.equal([
       // its segment ended in between
-      { name: 't', blocksPerSecond: 50, bytesPerSecond: undefined, end: 105, master: undefined },
-      { name: 's', blocksPerSecond: 10, bytesPerSecond: 100, end: 30, master: 'b' }
+      { name: 't', recordsPerSecond: 50, bytesPerSecond: undefined, end: 105, master: undefined },
+      { name: 's', recordsPerSecond: 10, bytesPerSecond: 100, end: 30, master: 'b' }
     ])
   })
 
   it('measures a cluster, in a stream that is locked afterwards', async () => {
-    const { code, stdout } = await shell.run('bench --blocks 1000 --singles 20 --size 10 --json')
+    const { code, stdout } = await shell.run('bench --records 1000 --singles 20 --size 10 --json')
     expect(code).to.equal(0)
     const { stream, latencyMs, ...rest } = JSON.parse(stdout) as { stream: string, latencyMs: Record<string, number> }
     expect(rest).to.include({ blocks: 1000, bytes: 10, singles: 20 })
@@ -84,7 +84,7 @@ describe('watching on the command line', () => {
     expect(shell.cluster.log(stream)).to.include({ locked: true })
     expect(shell.cluster.log(stream).data).to.have.length(1020)
 
-    expect(Buffer.from((await shell.run('bench --blocks 10 --singles 5')).stdout, 'latin1').toString()).to.match(
+    expect(Buffer.from((await shell.run('bench --records 10 --singles 5')).stdout, 'latin1').toString()).to.match(
       /append +\d+ .*\n.*read +\d+ /
     ).and.match(/≤ .*█/)
   })

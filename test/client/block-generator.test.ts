@@ -3,11 +3,11 @@ import { BlockGenerator } from '../../src/client/read/block-generator.js'
 import { collect, rejection } from './support.js'
 
 interface Numbers {
-  blocks(): Iterator<number, void, undefined>
+  records(): Iterator<number, void, undefined>
 }
 
 function batch (...numbers: number[]): Numbers {
-  return { blocks: () => numbers[Symbol.iterator]() }
+  return { records: () => numbers[Symbol.iterator]() }
 }
 
 describe('a generator of blocks', () => {

@@ -2,7 +2,7 @@ import { expect } from 'chai'
 import { Client } from '../../src/api/surface.js'
 import {
   AckTimeoutError,
-  BlockNotFoundError,
+  RecordNotFoundError,
   ClosedError,
   DeadlineError,
   GroupDiffersError,
@@ -341,7 +341,7 @@ describe('a client', () => {
 
   describe('proves what it appended', () => {
     const textsOf = async (proof: Proof): Promise<string[]> =>
-      (await verifyProof(proof, verifySignature)).blocks.map(({ data }) => text(data))
+      (await verifyProof(proof, verifySignature)).records.map(({ data }) => text(data))
 
     it('to a verifier without a cluster, with the seals of all earlier segments', async () => {
       await appendNumbers(all.stream, 0, 3)
@@ -358,7 +358,7 @@ describe('a client', () => {
       const proven = await verifyProofFile(encodeProof(proof), verifySignature)
       expect(proven).to.include({ stream: all.stream.id, name: 'orders', number: 2 })
       expect(
-        proven.blocks.map(({ token, height, timestamp, data }) => ({ token, height, timestamp, data: text(data) }))
+        proven.records.map(({ token, height, timestamp, data }) => ({ token, height, timestamp, data: text(data) }))
       )
         .to.deep.equal([{
           token: appended.token,
@@ -400,7 +400,7 @@ describe('a client', () => {
           const { token, height } = appended[index]!
           const proof = await all.stream.prove(index % 2 === 0 ? token : { height })
           expect(await textsOf(proof)).to.deep.equal([`block ${index}: ${'x'.repeat(100)}`])
-          expect((await verifyProof(proof, verifySignature)).blocks[0]!.token).to.equal(token)
+          expect((await verifyProof(proof, verifySignature)).records[0]!.token).to.equal(token)
 
           const file = encodeProof(proof)
           expect(file.length).to.be.below(5_000)
@@ -409,9 +409,9 @@ describe('a client', () => {
           ])
         }
       }
-      expect(await rejection(all.stream.prove({ height: 50 }))).to.be.instanceOf(BlockNotFoundError)
+      expect(await rejection(all.stream.prove({ height: 50 }))).to.be.instanceOf(RecordNotFoundError)
       expect(await rejection(all.stream.prove(`${all.stream.id}.${all.stream.id}`))).to.be.instanceOf(
-        BlockNotFoundError
+        RecordNotFoundError
       )
     })
 
@@ -481,7 +481,7 @@ describe('a client', () => {
       expect(await rejection((await other.openStream('orders')).prove(appended))).to.be.instanceOf(
         StreamUnavailableError
       )
-      expect([...reasons]).to.deep.equal(['Invalid certificate: 1 of 3 shards are no majority'])
+      expect([...reasons]).to.deep.equal(['Invalid certificate: 1 of 3 copies are no majority'])
     })
 
     it('and the hash that a receipt covers, without any block', async () => {

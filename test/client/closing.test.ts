@@ -169,7 +169,7 @@ describe('closing a client', () => {
     const err = await rejection(all.client.close({ timeoutMs: 1 }))
 
     expect(err).to.be.instanceOf(ClosedError)
-    expect(err.message).to.match(/3 blocks.*may have been written/)
+    expect(err.message).to.match(/3 records.*may have been written/)
     expect(all.connector.isClosed).to.equal(true)
   })
 
@@ -238,7 +238,7 @@ describe('closing a client', () => {
       const err = await rejection(writer.close({ timeoutMs: 1 }))
 
       expect(err).to.be.instanceOf(ClosedError)
-      expect(err.message).to.match(/1 block was.*may have been written/)
+      expect(err.message).to.match(/1 record was.*may have been written/)
       expect((await append).message).to.match(/it may have been written/)
       expect(() => writer.write(Buffer.from('block 2'))).to.throw(ClosedError)
     })

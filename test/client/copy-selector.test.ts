@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { CopySelector } from '../../src/client/read/copy-selector.js'
 import {
-  BlockNotFoundError,
+  RecordNotFoundError,
   CorruptSegmentError,
   DeadlineError,
   NotKnownYetError,
@@ -94,7 +94,7 @@ describe('the holders of a segment', () => {
   })
 
   it("report a missing block if one of them knows that it doesn't exist, though others do not know it", () => {
-    const missing = new BlockNotFoundError('the token given')
+    const missing = new RecordNotFoundError('the token given')
     const holders = list({ a: new NotKnownYetError(someId(2), 7), b: missing, c: new NotKnownYetError(someId(2), 0) })
 
     expect([holders.verdict(false), holders.verdict(false), holders.verdict(false)]).to.deep.equal([

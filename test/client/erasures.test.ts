@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import {
-  BlockNotFoundError,
+  RecordNotFoundError,
   InvalidCertificateError,
   NotErasableError,
   ProtocolError,
@@ -45,7 +45,7 @@ describe('a request to erase blocks', () => {
     const { cluster, log, stream } = all
     const { signal } = new AbortController()
     const [outside, first, second] = cluster.nodes.map(({ peerId }) => peerId) as [string, string, string]
-    const erasure = { height: 9, ranges: [], blocks: 1, by: '', reference: '', requestedAt: 1, dueAt: 1, due: 9 }
+    const erasure = { height: 9, ranges: [], records: 1, by: '', reference: '', requestedAt: 1, dueAt: 1, due: 9 }
     log.seal(cluster.shards.slice(1))
 
     cluster.erasures = [{ ...erasure, nodes: [outside, first] }]
@@ -57,7 +57,7 @@ describe('a request to erase blocks', () => {
   it('is forwarded without a majority of the shards only if all other nodes agree', async () => {
     const { cluster, log, stream } = all
     const { signal } = new AbortController()
-    const erasure = { height: 9, ranges: [], blocks: 1, by: '', reference: '', requestedAt: 1, dueAt: 1, due: 9 }
+    const erasure = { height: 9, ranges: [], records: 1, by: '', reference: '', requestedAt: 1, dueAt: 1, due: 9 }
     log.seal(cluster.shards.slice(0, 1))
     cluster.node(0).isDown = true
 
@@ -97,7 +97,7 @@ describe('a request to erase blocks', () => {
   it('names existing blocks, never the ones that follow trimmed ones', async () => {
     expect(await rejection(all.stream.erase([50]))).to.be.instanceOf(NotErasableError)
     expect(await rejection(all.stream.erase([`${all.stream.id}.${all.stream.id}`]))).to.be.instanceOf(
-      BlockNotFoundError
+      RecordNotFoundError
     )
     all.stream.parts.first.fetch = async () => {
       throw new TrimmedError(all.stream.id, 5, all.stream.id)

@@ -5,7 +5,7 @@
 import { frameHashesOf, hashToId, parseFrame, readCommand, recoveryOf, toHex } from '../../src/chain/index.js'
 import {
   AckTimeoutError,
-  BlockNotFoundError,
+  RecordNotFoundError,
   BusyError,
   ClosedError,
   InternalError,
@@ -66,7 +66,7 @@ import type {
 import type { ReadEvent, ReadRequest } from '../../src/protocols/read/service.js'
 import type { FakeSegment } from './fake-log.js'
 import type { CensusPage, CopyCount, CountCopiesRequest } from '../../src/protocols/redundancy/redundancy.pb.js'
-import type { StreamCopies } from '../../src/features/pipelines/protocol/copies.pb.js'
+import type { DerivedStreams } from '../../src/features/pipelines/protocol/copies.pb.js'
 import type { Calls, Dialer } from '../../src/protocols/wire/calls.js'
 
 /** how long one waits that doesn't know its end, in ms: a real one has more patience */
@@ -399,7 +399,7 @@ function placeIn (
       )
     case 'height': {
       if (from.height < descriptor.baseHeight || (sealed && from.height > commitEnd)) {
-        throw new BlockNotFoundError(`height ${from.height}`)
+        throw new RecordNotFoundError(`height ${from.height}`)
       }
       return from.height
     }
@@ -411,7 +411,7 @@ function placeIn (
           }
         }
       }
-      throw sealed || isMaster ? new BlockNotFoundError(hashToId(from.hash)) : new NotKnownYetError(id, commitEnd)
+      throw sealed || isMaster ? new RecordNotFoundError(hashToId(from.hash)) : new NotKnownYetError(id, commitEnd)
     }
   }
 }
@@ -731,7 +731,7 @@ export class FakeConnector implements NodeConnector {
       ...certifiesWith == null ? {} : { signatures: certifiesWith }
     }
     if (height >= receipt.end) {
-      throw segment === log.tail ? new BlockNotFoundError(`height ${height}`) : new StreamUnavailableError(stream)
+      throw segment === log.tail ? new RecordNotFoundError(`height ${height}`) : new StreamUnavailableError(stream)
     }
 
     return { receipt, path: runOf(segment.frames, segment.descriptor.baseHeight, receipt.end, height, height + 1).path }
@@ -783,7 +783,7 @@ export class FakeConnector implements NodeConnector {
       version: '1.2.3',
       levelMax: 1,
       level: 1,
-      roomBytes: 0,
+      freeBytes: 0,
       sealed: 0,
       shards: [],
       forks
@@ -873,7 +873,7 @@ export class FakeConnector implements NodeConnector {
     return { counts: await this.countCopies(peer, { streams: [...this.cluster.logs.values()].map(log => log.stream) }) }
   }
 
-  async findCopies (): Promise<StreamCopies> {
+  async findCopies (): Promise<DerivedStreams> {
     return { pipelines: [] }
   }
 

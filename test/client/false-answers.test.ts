@@ -104,7 +104,7 @@ describe('a client whose master gives false answers', () => {
     }
 
     expect(await rejection(all.stream.append('x', { proof: true }))).to.be.instanceOf(DeadlineError)
-      .with.property('message').that.includes('0 of 3 shards are no majority')
+      .with.property('message').that.includes('0 of 3 copies are no majority')
   })
 
   it('gives a revocation that a node has acknowledged and dropped to another node', async () => {

@@ -2,7 +2,7 @@
 import { setImmediate as turn } from 'node:timers/promises'
 import { expect } from 'chai'
 import {
-  BlockNotFoundError,
+  RecordNotFoundError,
   BusyError,
   ProtocolError,
   StreamUnavailableError,
@@ -151,7 +151,7 @@ describe('a hostile node', () => {
 
     expect(batches.flatMap(({ frames }) => frames.map(({ height, end }) => [height, end])))
       .to.deep.equal([[0, 2], [2, 4]])
-    expect(batches.flatMap(batch => [...batch.blocks()].map(block => block.text()))).to.deep.equal(numbers(0, 4))
+    expect(batches.flatMap(batch => [...batch.records()].map(block => block.text()))).to.deep.equal(numbers(0, 4))
     expect(blamed).to.deep.equal([])
   })
 
@@ -185,7 +185,7 @@ describe('a hostile node', () => {
         throw new BusyError('this could go on forever')
       }
       if (from.type !== 'height') {
-        throw new BlockNotFoundError('the end')
+        throw new RecordNotFoundError('the end')
       }
       yield announcement(from.height, 0)
       yield { type: 'end', reason: 'sealed' }
@@ -394,6 +394,6 @@ describe('a hostile node', () => {
     const stream = await connect().openStream('orders')
     const appended = await stream.append('never written')
 
-    expect(await rejection(stream.prove(appended))).to.be.instanceOf(BlockNotFoundError)
+    expect(await rejection(stream.prove(appended))).to.be.instanceOf(RecordNotFoundError)
   })
 })

@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { formatToken } from '../../src/chain/index.js'
 import { InvalidArgumentError, InvalidTokenError } from '../../src/base/errors.js'
-import { blockBytesMax, Client, toLines, toRecords } from '../../src/api/surface.js'
+import { recordBytesMax, Client, toLines, toRecords } from '../../src/api/surface.js'
 import { FakeConnector } from './fake-node.js'
 import { appendNumbers, collect, numbers, rejection, setup, text } from './support.js'
 import type { Client as ClientType, ClientOptions, Stream } from '../../src/api/surface.js'
@@ -131,7 +131,7 @@ const calls: ReadonlyArray<
     wrong: {
       replication: [0, 10, ...NUMBERS],
       segmentBytes: [64 * 1024 - 1, 2 ** 30 + 1, ...NUMBERS],
-      frameBytesMax: [0, 1024 * 1024 + 1, ...NUMBERS],
+      batchBytesMax: [0, 1024 * 1024 + 1, ...NUMBERS],
       durability: ['none', null],
       compression: ['gzip', null],
       writers: ['*', [''], ['**'], [undefined]],
@@ -256,7 +256,7 @@ describe('every call of a client', () => {
     )
     for (const wrong of [undefined, Number.NaN, -1, '7', {}, null]) {
       expect(await refusal(() => all.stream.heightAt(wrong as never))).to.be.instanceOf(InvalidArgumentError)
-      expect(await refusal(() => blockBytesMax(wrong as never))).to.be.instanceOf(InvalidArgumentError)
+      expect(await refusal(() => recordBytesMax(wrong as never))).to.be.instanceOf(InvalidArgumentError)
       expect(await refusal(() => toLines(wrong as never))).to.be.instanceOf(InvalidArgumentError)
       expect(await refusal(() => toRecords(wrong as never))).to.be.instanceOf(InvalidArgumentError)
     }
@@ -296,7 +296,7 @@ describe('a range that ends before it begins', () => {
     expect(() => stream.frames({ from: 5, until: 4 })).to.throw(InvalidArgumentError)
     expect(await rejection(collect(stream.stream({ from: late, until: 2 })))).to.be.instanceOf(InvalidArgumentError)
     expect(await rejection(stream.fetchBatch({ from: late, to: early }))).to.be.instanceOf(InvalidArgumentError).with
-      .property('message', 'fetchBatch: to is the block at height 1, which comes before from')
+      .property('message', 'fetchBatch: to is the record at height 1, which comes before from')
     expect(await rejection(stream.fetchBatch({ from: late, to: early, limit: 1 }))).to.be.instanceOf(
       InvalidArgumentError
     )

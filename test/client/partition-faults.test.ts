@@ -13,7 +13,7 @@ import type { Partition } from '../../src/client/partition.js'
 function partitionsWith (clock: ManualClock, counts: readonly number[]): Partitions {
   const streams = counts.map((partitions, partition) => ({
     id: `id-${partition}`,
-    settings: { name: 'orders', partition, partitions, segmentBytes: 1 << 20, frameBytesMax: 1 << 16 },
+    settings: { name: 'orders', partition, partitions, segmentBytes: 1 << 20, batchBytesMax: 1 << 16 },
     refresh: async () => false,
     partitionWriter: () => expect.fail('a record was routed')
   }))

@@ -8,7 +8,7 @@ import { BlockKind, encodeProducers, hashToId } from '../../src/chain/index.js'
 import { patientClock } from '../patient-clock.js'
 import { setup } from './support.js'
 import { onlyGiven } from '../../src/base/undefined-options.js'
-import type { From, ReadOptions, StreamBlock } from '../../src/api/surface.js'
+import type { From, ReadOptions, StreamRecord } from '../../src/api/surface.js'
 import type { FakeLog } from './fake-log.js'
 import type { Setup } from './support.js'
 
@@ -166,7 +166,7 @@ class Reading {
     const from = this.#from(token?.height)
     const abort = new AbortController()
     const options: ReadOptions = onlyGiven({ from, follow, limit, until, fresh, signal: abort.signal })
-    const seen: StreamBlock[] = []
+    const seen: StreamRecord[] = []
     const reading = (async () => {
       for await (const block of stream.stream(options)) {
         seen.push(block)

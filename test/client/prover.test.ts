@@ -64,7 +64,7 @@ describe('a stream with many segments', () => {
   }
 
   const textsOf = async (proof: Proof): Promise<string[]> =>
-    (await verifyProofFile(encodeProof(proof), verifySignature, { stream: log.stream })).blocks.map(({ data }) =>
+    (await verifyProofFile(encodeProof(proof), verifySignature, { stream: log.stream })).records.map(({ data }) =>
       text(data)
     )
   const withoutSignatures = (seal: CertifiedSeal): CertifiedSeal => ({
@@ -125,7 +125,7 @@ describe('a stream with many segments', () => {
 
     // only one of the first shards has signed the seal of segment 8
     expect(await failure(withoutSignatures(all[7]!), all[8]!)).to.be.instanceOf(InvalidCertificateError)
-      .with.property('reason', 'no majority of the shards of segment 0 has signed the seal of segment 8')
+      .with.property('reason', 'no majority of the copies of segment 0 has signed the seal of segment 8')
     expect(await failure(withoutSignatures(all[2]!), all[3]!, withoutSignatures(all[1]!), all[2]!))
       .to.be.instanceOf(InvalidDescriptorError)
     // the first seal of a skip must name the segment that the second one ends

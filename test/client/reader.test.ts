@@ -9,7 +9,7 @@ import {
 } from '../../src/chain/index.js'
 import { withErased } from '../chain/examples.js'
 import {
-  BlockNotFoundError,
+  RecordNotFoundError,
   BrokenChainError,
   BusyError,
   InvalidArgumentError,
@@ -27,7 +27,7 @@ import { FakeConnector } from './fake-node.js'
 import { appendNumbers, collect, numbers, rejection, setup, text } from './support.js'
 import { onlyGiven } from '../../src/base/undefined-options.js'
 import type { Certificate } from '../../src/chain/index.js'
-import type { From, StreamBlock } from '../../src/api/surface.js'
+import type { From, StreamRecord } from '../../src/api/surface.js'
 import type { ReadEvent } from '../../src/protocols/read/service.js'
 import type { FakeNode } from './fake-node.js'
 import type { Setup } from './support.js'
@@ -89,7 +89,7 @@ describe('reading a stream', () => {
     expect(blocks[10]?.height).to.equal(11)
     expect(blocks[20]?.height).to.equal(23)
     expect(
-      blocks.every((block, index) => index === 0 || block.timestamp >= (blocks[index - 1] as StreamBlock).timestamp)
+      blocks.every((block, index) => index === 0 || block.timestamp >= (blocks[index - 1] as StreamRecord).timestamp)
     ).to.equal(true)
   })
 
@@ -288,7 +288,7 @@ describe('reading a stream', () => {
       }, /hashes of the blocks/],
       ['a hash', (bytes: Buffer) => {
         bytes[96 + 5] = (bytes[96 + 5] ?? 0) ^ 1
-      }, /hashes of the blocks|prevHash/],
+      }, /hashes of the records|prevHash/],
       ['a height', (bytes: Buffer) => {
         bytes.writeBigUInt64LE(1000n, 16)
       }, /height/],
@@ -343,7 +343,7 @@ describe('reading a stream', () => {
     const erasure = {
       height: 9,
       ranges: [{ from: 4, to: 5 }],
-      blocks: 1,
+      records: 1,
       by: '',
       reference: '',
       requestedAt: 1,
@@ -376,7 +376,7 @@ describe('reading a stream', () => {
         }
       })
     })
-    const erasure = { height: 9, blocks: 1, by: '', reference: '', requestedAt: 1, dueAt: 1, due: 9 }
+    const erasure = { height: 9, records: 1, by: '', reference: '', requestedAt: 1, dueAt: 1, due: 9 }
     cluster.erasures = [{ ...erasure, ranges: [{ from: 4, to: 5 }] }]
     const list = connector.listErasures.bind(connector)
     connector.listErasures = async (peer, request, signal) =>
@@ -401,7 +401,7 @@ describe('reading a stream', () => {
           descriptorBytes: encodeDescriptor({ ...decodeDescriptor(event.descriptorBytes), shards: [liar!], master: 0 })
         }
     })
-    const erasure = { height: 9, blocks: 1, by: '', reference: '', requestedAt: 1, dueAt: 1, due: 9 }
+    const erasure = { height: 9, records: 1, by: '', reference: '', requestedAt: 1, dueAt: 1, due: 9 }
     cluster.erasures = [{ ...erasure, ranges: [{ from: 14, to: 15 }], nodes: [liar!.peerId] }]
 
     expect(await rejection(read(12, 5))).to.be.instanceOf(BrokenChainError).with.property('height', 12)
@@ -416,7 +416,7 @@ describe('reading a stream', () => {
         }
       })
     })
-    const erasure = { blocks: 1, by: '', reference: '', requestedAt: 1, dueAt: 1, due: 9 }
+    const erasure = { records: 1, by: '', reference: '', requestedAt: 1, dueAt: 1, due: 9 }
 
     all.log.seal(cluster.shards)
     for (const { peerId: liar } of cluster.nodes) {
@@ -648,7 +648,7 @@ describe('reading a stream', () => {
 
     for (const from of ['start', 5, tokens[5] as string] as const) {
       expect(await rejection(read(from))).to.be.instanceOf(BrokenChainError).with.property('message').that.contains(
-        from === tokens[5] ? 'no block shows where the read begins' : 'a sealed segment has no seal'
+        from === tokens[5] ? 'no record shows where the read begins' : 'a sealed segment has no seal'
       )
     }
   })
@@ -718,12 +718,12 @@ describe('reading a stream', () => {
     const seal = all.log.segments[0]?.frames.at(-1)
     const bogus = `${all.stream.id}.${hashToId(Buffer.alloc(32, 1))}`
 
-    expect(await rejection(all.stream.fetch(bogus))).to.be.instanceOf(BlockNotFoundError).with.property(
+    expect(await rejection(all.stream.fetch(bogus))).to.be.instanceOf(RecordNotFoundError).with.property(
       'message',
-      `No block at ${bogus}`
+      `No record at ${bogus}`
     )
     expect(await rejection(all.stream.fetch(`${all.stream.id}.${hashToId(seal?.lastHash ?? Buffer.alloc(32))}`))).to.be
-      .instanceOf(BlockNotFoundError)
+      .instanceOf(RecordNotFoundError)
     expect(await rejection(all.stream.fetch('nonsense'))).to.be.instanceOf(InvalidTokenError)
     expect(await rejection(read(-1))).to.be.instanceOf(InvalidArgumentError)
   })
@@ -737,7 +737,7 @@ describe('reading a stream', () => {
       all.stream.poll({ after: token }),
       collect(all.stream.stream({ from: token, follow: true }))
     ]) {
-      expect(await rejection(reading)).to.be.instanceOf(BlockNotFoundError)
+      expect(await rejection(reading)).to.be.instanceOf(RecordNotFoundError)
     }
 
     all.cluster.nodes[1]!.isDown = true
@@ -807,7 +807,7 @@ describe('reading a stream', () => {
       all.cluster.node(0).behindFrom = behind
       expect((await collect(all.stream.stream({ node: all.cluster.node(0).peerId }))).map(block => text(block.data))).to
         .deep.equal(numbers(0, 30))
-      expect((await all.stream.verify()).blocks.data).to.equal(30)
+      expect((await all.stream.verify()).entries.data).to.equal(30)
     }
     expect(await collect(all.stream.stream({ node: all.cluster.node(0).peerId, fresh: false }))).to.have.length(24)
   })
@@ -838,7 +838,7 @@ describe('reading a stream', () => {
       }) // 23 to 27 are known of the open segment
     })
 
-    const known = async (source: AsyncIterable<StreamBlock>): Promise<{ blocks: string[], err: unknown }> => {
+    const known = async (source: AsyncIterable<StreamRecord>): Promise<{ blocks: string[], err: unknown }> => {
       const blocks: string[] = []
       try {
         for await (const block of source) {
@@ -909,7 +909,7 @@ describe('reading a stream', () => {
     all.cluster.nodes.forEach(node => {
       node.behindFrom = Infinity
     })
-    expect(await rejection(all.stream.verify({ to: 34 }))).to.be.instanceOf(BlockNotFoundError)
+    expect(await rejection(all.stream.verify({ to: 34 }))).to.be.instanceOf(RecordNotFoundError)
   })
 
   it('sees the seal of a locked stream, though the node that it reads from was away', async () => {
@@ -966,7 +966,7 @@ describe('reading a stream', () => {
     })
 
     expect(result).to.deep.include({ from: 0, to: 33, genesis: true, locked: false, segments: 3, frames: 33 })
-    expect(result.blocks).to.deep.equal({ data: 30, seal: 2, producers: 1 })
+    expect(result.entries).to.deep.equal({ data: 30, seal: 2, producers: 1 })
     expect(result.certificates).to.equal(2)
     expect(seen.at(-1)).to.equal(33)
 
@@ -976,14 +976,14 @@ describe('reading a stream', () => {
     expect(await all.stream.verify({ to: 7 })).to.include({ to: 7, certificates: 0 })
     const [sealEnd] = all.log.segments.slice(1).map(({ descriptor }) => descriptor.baseHeight)
     expect(await all.stream.verify({ to: sealEnd })).to.include({ to: sealEnd, certificates: 1 })
-    expect(await rejection(all.stream.verify({ to: 1000 }))).to.be.instanceOf(BlockNotFoundError)
+    expect(await rejection(all.stream.verify({ to: 1000 }))).to.be.instanceOf(RecordNotFoundError)
   })
 
   it('rejects a seal without a valid certificate, and names the segment', async () => {
     const segment = all.log.segments[1]!
     const [first, second] = segment.certificate!.signatures
     const lies: Array<[Certificate, RegExp]> = [
-      [{ ...segment.certificate!, signatures: [first!] }, /1 of 3 shards are no majority/],
+      [{ ...segment.certificate!, signatures: [first!] }, /1 of 3 copies are no majority/],
       [{ ...segment.certificate!, signatures: [first!, first!] }, /signed twice/],
       [{ ...segment.certificate!, signatures: [first!, { ...second!, incarnation: 'f'.repeat(32) }] }, /not a shard/],
       [

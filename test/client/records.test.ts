@@ -4,8 +4,8 @@ import { InvalidArgumentError, MalformedRecordError } from '../../src/base/error
 import { encodeRecord } from '../../src/chain/index.js'
 import { json } from '../../src/api/surface.js'
 import { rejection, setup } from './support.js'
-import { asStored } from '../../src/client/write/block-data.js'
-import type { BlockData, Stream } from '../../src/api/surface.js'
+import { asStored } from '../../src/client/write/record-input.js'
+import type { RecordInput, Stream } from '../../src/api/surface.js'
 import type { Setup } from './support.js'
 
 const text = (bytes: Uint8Array | undefined): string | undefined =>
@@ -56,7 +56,7 @@ describe('a client of a stream of records', () => {
     const [block] = await users.poll()
     const error = await rejection(Promise.resolve().then(() => block!.json()))
 
-    expect([error.message, error.cause]).to.deep.equal(['The block at height 0 is not JSON', undefined])
+    expect([error.message, error.cause]).to.deep.equal(['The record at height 0 is not JSON', undefined])
   })
 
   it('writes keys, headers and values, and reads them', async () => {
@@ -66,7 +66,7 @@ describe('a client of a stream of records', () => {
     writer.write(asStored(encodeRecord({ headers: [], value: Buffer.from('encoded before') })))
     await writer.close()
 
-    const records = (await users.poll()).map(block => block.record())
+    const records = (await users.poll()).map(block => block.parts())
     expect(records.map(({ key, value }) => [text(key), text(value)])).to.deep.equal([
       ['ada', 'London'],
       ['ada', undefined],
@@ -82,9 +82,9 @@ describe('a client of a stream of records', () => {
   it('accepts headers as a Map, and a record that was read', async () => {
     await users.append({ headers: new Map([['a', 'one'], ['b', 'two']]), value: 'first' })
     const [first] = await users.poll()
-    await users.append(first!.record())
+    await users.append(first!.parts())
 
-    const records = (await users.poll()).map(block => block.record())
+    const records = (await users.poll()).map(block => block.parts())
     expect(records.map(({ headers }) => headers.map(({ name, value }) => [name, text(value)]))).to.deep.equal(
       Array.from({ length: 2 }, () => [['a', 'one'], ['b', 'two']])
     )
@@ -104,13 +104,13 @@ describe('a client of a stream of records', () => {
       [null, InvalidArgumentError, 'data is null, not text, bytes or a record'],
       [{ headers: 'a=one' }, InvalidArgumentError, 'headers: they are "a=one"'],
       [{ headers: ['a=one'] }, InvalidArgumentError, 'headers: number 0 is "a=one", not [name, value]']
-    ] as unknown as ReadonlyArray<readonly [BlockData, typeof MalformedRecordError, string]>) {
+    ] as unknown as ReadonlyArray<readonly [RecordInput, typeof MalformedRecordError, string]>) {
       expect(() => writer.write(data)).to.throw(error, message)
       expect(await rejection(users.append(data))).to.be.instanceOf(error)
     }
     writer.write({ value: 'one' })
     await writer.close()
-    expect((await users.poll()).map(block => text(block.record().value))).to.deep.equal(['one'])
+    expect((await users.poll()).map(block => text(block.parts().value))).to.deep.equal(['one'])
   })
 
   it('reports that a stream of bytes has no records', async () => {
@@ -119,7 +119,7 @@ describe('a client of a stream of records', () => {
     ).that.contains("without content: 'bytes'")
     await all.stream.append('')
     const [block] = await all.stream.poll()
-    expect(() => block?.record()).to.throw(MalformedRecordError, 'it is empty')
+    expect(() => block?.parts()).to.throw(MalformedRecordError, 'it is empty')
   })
 
   it('reads text and JSON from values', async () => {
@@ -156,7 +156,7 @@ describe('JSON in a stream of bytes', () => {
     await all.stream.append('{')
     await all.stream.append(Uint8Array.of(0xff))
     const [text, bytes] = await all.stream.poll()
-    expect(() => text!.json()).to.throw(InvalidArgumentError, 'The block at height 0 is not JSON')
-    expect(() => bytes!.text()).to.throw(InvalidArgumentError, 'The block at height 1 is not text in UTF-8')
+    expect(() => text!.json()).to.throw(InvalidArgumentError, 'The record at height 0 is not JSON')
+    expect(() => bytes!.text()).to.throw(InvalidArgumentError, 'The record at height 1 is not text in UTF-8')
   })
 })

@@ -1,9 +1,9 @@
 /** Readers, writers and proofs across the gap of a recovery. */
 import { expect } from 'chai'
 import {
-  BlockNotFoundError,
+  RecordNotFoundError,
   HistoryMismatchError,
-  LostBlocksError,
+  LostRecordsError,
   RecoveryNotAcceptedError
 } from '../../src/base/errors.js'
 import { verifyProof } from '../../src/chain/index.js'
@@ -70,7 +70,7 @@ describe('a recovered stream', () => {
         for (const height of [cut + 1, end, end + 1, 1e6]) {
           for (const range of [{ from: height }, { until: height }, { from: height, until: 2e6 }]) {
             expect(await rejection(read({ trust, ...range })), JSON.stringify(range))
-              .to.include({ name: 'LostBlocksError', cut, resumeAt })
+              .to.include({ name: 'LostRecordsError', cut, resumeAt })
           }
         }
         expect(await read({ trust, last: 3 })).to.deep.equal(all.slice(2))
@@ -114,7 +114,7 @@ describe('a recovered stream', () => {
     it('and verified, and its gap is not counted', async () => {
       const { id, end } = await log.recover(3)
       put('new')
-      const { blocks, recoveries } = await stream.verify()
+      const { entries: blocks, recoveries } = await stream.verify()
 
       expect([blocks.data, recoveries.map(each => each.id)]).to.deep.equal([4, [id]])
       expect(await stream.countBetween(1, log.end)).to.equal(end - 1 + 1)
@@ -139,9 +139,9 @@ describe('a recovered stream', () => {
     })
   })
 
-  describe('throws LostBlocksError', () => {
+  describe('throws LostRecordsError', () => {
     const expectLost = (err: Error, { id, cut, resumeAt }: Recovery, rest: object): void => {
-      expect(err).to.be.instanceOf(LostBlocksError).and.include({ recovery: id, cut, resumeAt, ...rest })
+      expect(err).to.be.instanceOf(LostRecordsError).and.include({ recovery: id, cut, resumeAt, ...rest })
     }
 
     it('for a lost token, also of a lost segment, but not for one that an intact segment never had', async () => {
@@ -158,7 +158,7 @@ describe('a recovered stream', () => {
         expectLost(await rejection(stream.poll({ after: token })), recovery, { token: last })
       }
       expect(await rejection(stream.fetch(`${first}.${lost!.split('.')[1]}`)))
-        .to.be.instanceOf(BlockNotFoundError)
+        .to.be.instanceOf(RecordNotFoundError)
     })
 
     // the reader is within the recovery's own blocks, at their end, beyond it, and in a lost segment
@@ -214,16 +214,16 @@ describe('a recovered stream', () => {
       for (const height of [5, log.end - 1]) {
         const proof = await stream.prove({ height })
         expect(await rejection(verifyProof(proof, verifySignature))).to.be.instanceOf(RecoveryNotAcceptedError)
-        expect((await verifyProof(proof, verifySignature, { recoveries: [id] })).blocks).to.have.length(1)
+        expect((await verifyProof(proof, verifySignature, { recoveries: [id] })).records).to.have.length(1)
       }
-      expect(await rejection(stream.prove({ height: resumeAt - 1 }))).to.be.instanceOf(BlockNotFoundError)
+      expect(await rejection(stream.prove({ height: resumeAt - 1 }))).to.be.instanceOf(RecordNotFoundError)
     })
 
     it('a lost block with the proof from before', async () => {
       const proof = await stream.prove(tokens[4]!)
       await log.recover(3)
 
-      expect((await verifyProof(proof, verifySignature)).blocks[0]!.token).to.equal(tokens[4])
+      expect((await verifyProof(proof, verifySignature)).records[0]!.token).to.equal(tokens[4])
     })
   })
 
@@ -287,7 +287,7 @@ describe('a recovered stream', () => {
       stop.abort()
       await running
 
-      expect(await target.pipeline('copy').verify()).to.include({ blocks: 4, ofLostBlocks: 2, leftOut: 0 })
+      expect(await target.pipeline('copy').verify()).to.include({ blocks: 4, ofLostRecords: 2, leftOut: 0 })
     })
 
     it("doesn't count the gap as lag", async () => {

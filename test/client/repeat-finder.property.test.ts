@@ -6,7 +6,7 @@ import { RepeatFinder } from '../../src/client/authors/repeat-finder.js'
 import { signerOfSeed } from '../../src/client/seed-signer.js'
 import type { Settings } from '../../src/chain/index.js'
 import type { PastRecords, Sighting } from '../../src/client/authors/repeat-finder.js'
-import type { StreamBlock } from '../../src/client/read/block.js'
+import type { StreamRecord } from '../../src/client/read/stream-record.js'
 
 const { peerId: AUTHOR } = signerOfSeed(new Uint8Array(32))
 const { signal } = new AbortController()
@@ -18,25 +18,25 @@ interface Written {
   readonly copies: number
 }
 
-function blocksFor (written: readonly Written[]): StreamBlock[] {
-  const blocks: StreamBlock[] = []
+function blocksFor (written: readonly Written[]): StreamRecord[] {
+  const blocks: StreamRecord[] = []
   let nowMs = 1e12
   for (const [height, { pauseMs, aheadMs, copies }] of written.entries()) {
     nowMs += pauseMs
     const clock = { ...systemClock, nowMicros: () => 1000 * (nowMs + aheadMs) }
     const data = blocks[copies]?.data ?? stampRecord(encodeRecord({ headers: [] }), AUTHOR, clock)
-    blocks.push({ height, timestamp: 1000 * nowMs, data } as StreamBlock)
+    blocks.push({ height, timestamp: 1000 * nowMs, data } as StreamRecord)
   }
 
   return blocks
 }
 
-function sightingsOf (blocks: readonly StreamBlock[]): Sighting[] {
+function sightingsOf (blocks: readonly StreamRecord[]): Sighting[] {
   return blocks.filter(({ data, timestamp }) => isTimely(signatureOfRecord(data)!, timestamp))
     .map(({ data, height }) => ({ ...signatureOfRecord(data)!, height, fingerprint: fingerprintOfRecord(data) }))
 }
 
-function finderOf (blocks: readonly StreamBlock[], fingerprintsMax: number, reads: number[][] = []): RepeatFinder {
+function finderOf (blocks: readonly StreamRecord[], fingerprintsMax: number, reads: number[][] = []): RepeatFinder {
   const past: PastRecords = {
     id: '',
     settings: {} as Settings,
@@ -44,7 +44,7 @@ function finderOf (blocks: readonly StreamBlock[], fingerprintsMax: number, read
     heightAt: async time => blocks.filter(({ timestamp }) => timestamp < 1000 * time.getTime()).length,
     async *read (from, until) {
       reads.push([from, until])
-      yield { blocks: () => blocks.slice(from, until) }
+      yield { records: () => blocks.slice(from, until) }
     }
   }
 

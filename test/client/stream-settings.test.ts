@@ -34,7 +34,7 @@ describe("the declarations of a stream's settings", () => {
     expect(Object.fromEntries(settingRows(wanted))).to.deep.equal({
       replication: '3',
       'segment size': '64.0 MiB',
-      'frame size': '1.0 MiB',
+      'batch size': '1.0 MiB',
       durability: 'sync',
       compression: 'zstd',
       content: 'records',

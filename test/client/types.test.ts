@@ -8,9 +8,9 @@ import { compile } from '../compiler.js'
 const DIST = fileURLToPath(new URL('../..', import.meta.url))
 
 /** Options with these names may refuse undefined, because it would widen a selection or remove a check. */
-const NOT_UNDEFINED = `admins authors blocksPerSecond bytesPerSecond catalog cluster dryRun expectTail from id ifAbsent
+const NOT_UNDEFINED = `admins authors recordsPerSecond bytesPerSecond catalog cluster dryRun expectTail from id ifAbsent
   ifHeight kafkaMechanisms kafkaRequireTls key last level limit map name nodes pattern peer prefix producer provisional
-  quota readers receipt repeated requireSignatures rights roomBytes stream streams timestamp to token until writers
+  quota readers receipt repeated requireSignatures rights diskSpaceBytes stream streams timestamp to token until writers
   ifNone tokens where find`
 
 /** `CallOptions` and the like, by the declarations of an entry point. */

@@ -2,7 +2,7 @@ import { expect } from 'chai'
 import {
   ClusterUnavailableError,
   DeadlineError,
-  NoRoomError,
+  NoSpaceError,
   QuorumLostError,
   StreamNotFoundError,
   StreamUnavailableError,
@@ -119,7 +119,7 @@ describe('an unavailable cluster', () => {
     const full = await setup({ clock, requestTimeoutMs: 3_000, deadlineMs: 30_000 })
     full.connector.trimStream = async () => {
       await clock.delay(250)
-      throw new NoRoomError(65_536, 0)
+      throw new NoSpaceError(65_536, 0)
     }
     let err: Error | undefined
     const trimming = rejection(full.stream.trim({ before: 0 })).then(reason => {
@@ -164,7 +164,7 @@ describe('an unavailable cluster', () => {
     const full = await setup({ clock, deadlineMs: 5_000 })
     full.connector.createStream = async () => {
       await clock.delay(100)
-      throw new NoRoomError(2, 1)
+      throw new NoSpaceError(2, 1)
     }
 
     expect(await clock.until(rejection(full.client.createStream('invoices')))).to.have.property('message').that
@@ -188,8 +188,8 @@ describe('an unavailable cluster', () => {
     const isLost = (err: unknown): void => {
       expect(err).to.be.instanceOf(QuorumLostError)
       expect((err as QuorumLostError).missing).to.have.members(lost.map(({ peerId }) => peerId))
-      expect((err as QuorumLostError).shards).to.equal(3)
-      expect((err as QuorumLostError).message).to.match(/^Stream \w+ has lost its quorum: 2 of its 3 shards /)
+      expect((err as QuorumLostError).copies).to.equal(3)
+      expect((err as QuorumLostError).message).to.match(/^Stream \w+ has lost its quorum: 2 of its 3 copies /)
       for (const node of lost) {
         expect((err as QuorumLostError).reasons).to.include(refused(node))
       }

@@ -21,7 +21,7 @@ import { eventually } from '../cluster/eventually.js'
 import { patientClock } from '../patient-clock.js'
 import { numbers, rejection, setup, text } from './support.js'
 import { onlyGiven } from '../../src/base/undefined-options.js'
-import type { AckedFrame } from '../../src/api/surface.js'
+import type { AckedBatch } from '../../src/api/surface.js'
 import type { FakeNode } from './fake-node.js'
 import type { Setup } from './support.js'
 
@@ -37,7 +37,7 @@ describe('a writer', () => {
     count: number,
     options: Parameters<Setup['stream']['writer']>[0] = {}
   ): ReturnType<Setup['stream']['writer']> {
-    const writer = all.stream.writer(onlyGiven({ name: 'w', frameBytes: 400, ...options }))
+    const writer = all.stream.writer(onlyGiven({ name: 'w', batchBytes: 400, ...options }))
     for (const block of numbers(0, count)) {
       writer.write(Buffer.from(block))
     }
@@ -80,7 +80,7 @@ describe('a writer', () => {
   })
 
   it('reports every acknowledged frame, with tokens that read the blocks', async () => {
-    const acked: AckedFrame[] = []
+    const acked: AckedBatch[] = []
     const writer = write(30, {
       onAck: frame => {
         acked.push(frame)
@@ -97,7 +97,7 @@ describe('a writer', () => {
   })
 
   it('marks blocks as provisional that only the master has acknowledged', async () => {
-    const acked: AckedFrame[] = []
+    const acked: AckedBatch[] = []
     await write(1, {
       ack: 'master',
       onAck: frame => {
@@ -110,7 +110,7 @@ describe('a writer', () => {
 
   it('writes blocks once that it sends again because acknowledgements were lost', async () => {
     all.cluster.node(0).lostAcks = 3
-    const acked: AckedFrame[] = []
+    const acked: AckedBatch[] = []
     const writer = write(100, {
       onAck: frame => {
         acked.push(frame)
@@ -212,7 +212,7 @@ describe('a writer', () => {
 
   it('collects blocks in one frame while its requests wait at an overloaded master', async () => {
     const counts: number[] = []
-    const writer = write(1, { frameBytes: 100_000, lingerMs: 0, onAck: ({ count }) => void counts.push(count) })
+    const writer = write(1, { batchBytes: 100_000, lingerMs: 0, onAck: ({ count }) => void counts.push(count) })
     await writer.flush()
     const master = all.cluster.node(0)
     master.isStalled = true
@@ -324,7 +324,7 @@ describe('a writer', () => {
   })
 
   it('reports when the limit of unacknowledged bytes is reached, and when it accepts more', async () => {
-    const writer = all.stream.writer({ inFlightBytes: 1000, frameBytes: 300 })
+    const writer = all.stream.writer({ inFlightBytes: 1000, batchBytes: 300 })
     let taken = 0
     while (writer.write(Buffer.alloc(34))) {
       taken++
@@ -342,7 +342,7 @@ describe('a writer', () => {
     let taken = 0
     const acked: number[] = []
     const writer = write(0, {
-      frameBytes: undefined,
+      batchBytes: undefined,
       lingerMs: 3_600_000,
       onAck: ({ count, lastSequence }) => {
         acked.push(count)
@@ -367,7 +367,7 @@ describe('a writer', () => {
 
   it('rejects blocks when the caller ignores that limit', async () => {
     await all.client.close()
-    all = await setup({}, { frameBytesMax: 1024 })
+    all = await setup({}, { batchBytesMax: 1024 })
     const writer = all.stream.writer({ inFlightBytes: 1000 })
 
     expect(() => {
@@ -379,7 +379,7 @@ describe('a writer', () => {
   })
 
   it('is the last stage of a pipe, and slows it down to the pace of the stream', async () => {
-    const writer = all.stream.writer({ inFlightBytes: 500, frameBytes: 200 })
+    const writer = all.stream.writer({ inFlightBytes: 500, batchBytes: 200 })
     await writer.sink([Buffer.from('block 0'), numbers(1, 400).map(block => Buffer.from(block))])
 
     expect(written()).to.deep.equal(numbers(0, 400))
@@ -406,7 +406,7 @@ describe('a writer', () => {
 
   it('rejects a block that is too large for a frame', async () => {
     await all.client.close()
-    all = await setup({}, { frameBytesMax: 1024 })
+    all = await setup({}, { batchBytesMax: 1024 })
     const writer = all.stream.writer()
 
     expect(() => writer.write(Buffer.alloc(1024 - 128 - 27))).to.throw(TooLargeError, '868 bytes')

@@ -52,7 +52,7 @@ export class Bank {
     const running = this.book(stop.signal)
     try {
       const result = await work()
-      await eventually('all transfers are booked', async () => (await group.info()).lagBlocks === 0, patienceMs)
+      await eventually('all transfers are booked', async () => (await group.info()).lagRecords === 0, patienceMs)
       return result
     } finally {
       stop.abort()
@@ -84,7 +84,7 @@ export class Bank {
   }
 
   async #book (delivery: Delivery): Promise<void> {
-    const number = delivery.block.text()
+    const number = delivery.record.text()
     const { from, to, amount } = transferOf(Number(number))
     await this.client.transaction(tx => {
       tx.append(this.debits, { key: String(from), value: `${from} ${-amount}` })

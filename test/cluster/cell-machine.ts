@@ -75,7 +75,7 @@ export class CellMachine {
     this.#settings.push(
       '--kafka',
       `${this.host}:${MACHINE_PORTS.kafka}`,
-      '--http',
+      '--metrics',
       `${this.host}:${MACHINE_PORTS.http}`
     )
     await this.process.restart()

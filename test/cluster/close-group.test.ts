@@ -44,7 +44,7 @@ describe('closing a group', () => {
     it(`ends ${name} after its running handler, whose block is acknowledged`, async () => {
       const group = await groupWith(`${name}-busy`, ['a', 'b', 'c'])
       const events: string[] = []
-      const working = work(group, async ({ block }) => {
+      const working = work(group, async ({ record: block }) => {
         events.push(`began ${block.text()}`)
         await cluster.sleep(1_000)
         events.push('ended')

@@ -15,7 +15,7 @@ const EXPECTED = VALUES.map(value => ({ key: undefined, headers: [], value: [...
 async function recordsIn (stream: Stream): Promise<unknown[]> {
   const records = await stream.poll()
 
-  return records.map(record => ({ key: record.key(), headers: record.record().headers, value: [...record.bytes()] }))
+  return records.map(record => ({ key: record.key(), headers: record.parts().headers, value: [...record.bytes()] }))
 }
 
 describe('a new stream', () => {

@@ -1,17 +1,17 @@
 import { expect } from 'chai'
 import { eventually } from './eventually.js'
 import { VirtualCluster } from './virtual-cluster.js'
-import type { BlockData, Client, Stream, StreamSettings } from '../../src/api/surface.js'
+import type { RecordInput, Client, Stream, StreamSettings } from '../../src/api/surface.js'
 
 /** Appends a list with an id, and returns `new`, `repeat`, or the name of the error. */
-async function outcomeOf (stream: Stream, list: readonly BlockData[], id = 'a'): Promise<string> {
+async function outcomeOf (stream: Stream, list: readonly RecordInput[], id = 'a'): Promise<string> {
   return await stream.append(list, { id }).then(
     ({ repeated }) => repeated === true ? 'repeat' : 'new',
     (err: Error) => err.name
   )
 }
 
-async function outcomesOf (stream: Stream, lists: ReadonlyArray<readonly BlockData[]>): Promise<string[]> {
+async function outcomesOf (stream: Stream, lists: ReadonlyArray<readonly RecordInput[]>): Promise<string[]> {
   const outcomes = []
   for (const list of lists) {
     outcomes.push(await outcomeOf(stream, list))
@@ -50,7 +50,7 @@ describe('the repeat of an id', () => {
 
   it('must have the same indexed headers, in any order, but may differ in other headers', async () => {
     const stream = await create({ indexedHeaders: ['type', 'tag'] })
-    const event = (headers: Record<string, string>): BlockData[] => [{ key: 'order', headers, value: '{}' }]
+    const event = (headers: Record<string, string>): RecordInput[] => [{ key: 'order', headers, value: '{}' }]
 
     expect(
       await outcomesOf(stream, [
@@ -117,7 +117,7 @@ describe('the repeat of an id', () => {
 
   it('is compared with the records that have survived a compaction', async () => {
     const stream = await create({ compact: true })
-    const list = (...values: string[]): BlockData[] => values.map((value, index) => ({ key: `${index}`, value }))
+    const list = (...values: string[]): RecordInput[] => values.map((value, index) => ({ key: `${index}`, value }))
     await stream.append(list('1', '2', '3'), { id: 'a' })
     await stream.append({ key: '1', value: 'newer' })
     await cluster.sleep(130_000)
@@ -142,7 +142,7 @@ describe('the repeat of an id', () => {
   it('works for a signed list, and refuses to change the signed record of another author', async () => {
     const stream = await create()
     await stream.append(['1', '2'], { id: 'a', sign: true })
-    const [first, second] = (await stream.poll()).map(record => record.record())
+    const [first, second] = (await stream.poll()).map(record => record.parts())
 
     expect(await stream.append(['1', '2'], { id: 'a', sign: true })).to.include({ repeated: true })
     expect(await stream.append([first!, second!])).to.include({ repeated: true })

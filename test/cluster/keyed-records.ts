@@ -1,5 +1,5 @@
 /** Records whose values count up for each key, so that a test can see whether a key is in order. */
-import type { RecordData, StreamBlock } from '../../src/api/surface.js'
+import type { RecordData, StreamRecord } from '../../src/api/surface.js'
 
 export const KEYS = 20
 
@@ -12,10 +12,10 @@ export function records (from: number, to: number): RecordData[] {
 }
 
 /** Returns the values of each key in the order of the records. */
-export function byKey (all: ReadonlyArray<RecordData | StreamBlock>): Record<string, string[]> {
+export function byKey (all: ReadonlyArray<RecordData | StreamRecord>): Record<string, string[]> {
   const values: Record<string, string[]> = {}
   for (const one of all) {
-    const { key, value } = 'record' in one ? one.record() : one
+    const { key, value } = 'parts' in one ? one.parts() : one
     const list = values[Buffer.from(key as Uint8Array).toString()] ??= []
     list.push(Buffer.from(value as Uint8Array).toString())
   }

@@ -3,7 +3,7 @@ import { StreamLockedError, TailMismatchError } from '../../src/base/errors.js'
 import { verifyProof, verifySignature } from '../../src/api/index.js'
 import { eventually, failureOf } from './eventually.js'
 import { VirtualCluster } from './virtual-cluster.js'
-import type { Client, Stream, StreamBlock } from '../../src/api/surface.js'
+import type { Client, Stream, StreamRecord } from '../../src/api/surface.js'
 
 describe("a stream's life", () => {
   let cluster: VirtualCluster
@@ -20,10 +20,10 @@ describe("a stream's life", () => {
     await cluster.stop()
   })
 
-  const texts = (blocks: Iterable<StreamBlock>): string[] =>
+  const texts = (blocks: Iterable<StreamRecord>): string[] =>
     Array.from(blocks, ({ data }) => Buffer.from(data).toString())
   const read = async (options: Parameters<Stream['stream']>[0]): Promise<string[]> => {
-    const blocks: StreamBlock[] = []
+    const blocks: StreamRecord[] = []
     for await (const block of stream.stream(options)) {
       blocks.push(block)
     }
@@ -64,7 +64,7 @@ describe("a stream's life", () => {
     for (const index of [0, 1, 2]) {
       const other = await (await cluster.connect([index])).openStream('orders')
       const collect = async (options: Parameters<Stream['stream']>[0]): Promise<string[]> => {
-        const blocks: StreamBlock[] = []
+        const blocks: StreamRecord[] = []
         for await (const block of other.stream({ ...options, fresh: true })) {
           blocks.push(block)
         }
@@ -125,7 +125,7 @@ describe("a stream's life", () => {
   it('can be verified from its genesis', async () => {
     const result = await stream.verify()
     expect(result).to.include({ from: 0, to: 7, genesis: true, locked: false, segments: 1 })
-    expect(result.blocks.data).to.equal(7)
+    expect(result.entries.data).to.equal(7)
   })
 
   it('can be locked permanently: appends are rejected, and followers reach an end', async () => {

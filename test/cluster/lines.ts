@@ -1,7 +1,7 @@
 /** Numbered lines, so that a lost, repeated or displaced one shows. */
 import { expect } from 'chai'
 import { systemClock } from '../../src/base/clock.js'
-import type { Stream, StreamBlock, Writer } from '../../src/api/surface.js'
+import type { Stream, StreamRecord, Writer } from '../../src/api/surface.js'
 
 /** lines that a LineWriter writes before it waits for their acknowledgement */
 const LINES_A_TURN = 50
@@ -12,7 +12,7 @@ export function lineOf (number: number, bytes = 100): Buffer {
   return Buffer.from(`line ${number} `.padEnd(bytes, '.'))
 }
 
-export function numberOf ({ data }: Pick<StreamBlock, 'data'>): number {
+export function numberOf ({ data }: Pick<StreamRecord, 'data'>): number {
   return Number(Buffer.from(data).toString().split(' ')[1])
 }
 
@@ -26,8 +26,8 @@ export async function writeLines (writer: Writer, from: number, to: number, byte
 }
 
 /** Reads all lines and expects them to be `0` to `count - 1`, each once, in order. */
-export async function expectLines (stream: Stream, count: number): Promise<StreamBlock[]> {
-  const blocks: StreamBlock[] = []
+export async function expectLines (stream: Stream, count: number): Promise<StreamRecord[]> {
+  const blocks: StreamRecord[] = []
   let height = -1
 
   for await (const block of stream.stream({ from: 'start', fresh: true })) {

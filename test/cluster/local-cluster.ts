@@ -26,7 +26,7 @@ export type LocalOptions =
       | 'dht'
       | 'firstPeers'
       | 'gossip'
-      | 'http'
+      | 'metrics'
       | 'httpApiHosts'
       | 'httpApiOrigins'
       | 'httpApiProxies'
@@ -45,7 +45,7 @@ export type LocalOptions =
   > &
   {
     /** room of node `index` */
-    readonly roomBytes?: (index: number) => number | undefined,
+    readonly diskSpaceBytes?: (index: number) => number | undefined,
     /** failure domain of node `index` */
     readonly zone?: (index: number) => string,
     /** port of 127.0.0.1 at which each node serves Kafka clients @default none */
@@ -144,13 +144,13 @@ export class LocalCluster extends Cluster<Node> {
   }
 
   async startNode (index: number, options: Partial<NodeOptions> = {}): Promise<Node> {
-    const { roomBytes, kafkaPorts, httpPorts, hasArchive, closed: _, zone: __, ...shared } = this.#options
+    const { diskSpaceBytes, kafkaPorts, httpPorts, hasArchive, closed: _, zone: __, ...shared } = this.#options
     const kafka = kafkaPorts == null ? undefined : [`${kafkaPorts[index]}`]
     const onLog = options.onLog ?? shared.onLog
     const node = await createNode({
       cluster: this.file,
       data: this.data(index),
-      roomBytes: roomBytes?.(index),
+      diskSpaceBytes: diskSpaceBytes?.(index),
       kafka,
       httpApi: httpPorts?.[index]?.toString(),
       archive: hasArchive === true ? join(this.dir, 'archive') : undefined,

@@ -12,7 +12,7 @@ import { eventually } from './eventually.js'
 import { mountStore } from './memory-directory.js'
 import { VirtualCluster } from './virtual-cluster.js'
 import { erasedInCluster } from './erasure-reports.js'
-import type { Client, Stream, StreamBlock } from '../../src/api/surface.js'
+import type { Client, Stream, StreamRecord } from '../../src/api/surface.js'
 import type { MemoryStore } from '../features/archive/memory-store.js'
 
 const BACKUP = '/virtual/many-erasures'
@@ -28,7 +28,7 @@ const ABSENT = 2
 const COPIED_EVERY = 500
 const PIPELINE = {
   name: 'copy',
-  map: (block: StreamBlock) => Number(block.text().split(' ').at(-1)) % COPIED_EVERY === 0 ? block.data : undefined
+  map: (block: StreamRecord) => Number(block.text().split(' ').at(-1)) % COPIED_EVERY === 0 ? block.data : undefined
 }
 
 export class ManyErasures {
@@ -70,7 +70,7 @@ export class ManyErasures {
     const settings = { segmentBytes: 1024 * 1024 }
     const people = await this.#client.createStream('people', { content: 'bytes', ...settings })
     const copies = await this.#client.createStream('copies', { content: 'bytes', ...settings })
-    const writer = people.writer({ frameBytes: 1024 })
+    const writer = people.writer({ batchBytes: 1024 })
     for (let number = 0; number < this.#count; number++) {
       writer.write(`kept ${number}`)
       if (!writer.write(`${SECRET}${number}`)) {

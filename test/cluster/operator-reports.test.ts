@@ -21,7 +21,7 @@ describe('what an operator is told', () => {
     const healthy = await status()
     expect(healthy).to.match(/^Healthy: 3 nodes are up/).and.not.match(/^orders /m)
     expect(zonesIn(healthy)).to.deep.equal(['node-1 zone-1', 'node-2 zone-2', 'node-3 zone-3'])
-    expect((await status('--shards')).match(/^orders /gm)).to.have.length(3)
+    expect((await status('--copies')).match(/^orders /gm)).to.have.length(3)
     expect(JSON.parse(await status('--json'))).to.deep.include({ healthy: true, problems: [] })
 
     await cluster.stopNode(0)

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { BlockNotFoundError } from '../../src/base/errors.js'
+import { RecordNotFoundError } from '../../src/base/errors.js'
 import { encodeProof, verifyProofFile } from '../../src/chain/index.js'
 import { verifySignature } from '../../src/transport/signatures.js'
 import { failureOf } from './eventually.js'
@@ -61,7 +61,7 @@ describe('proofs', () => {
       const text = `own ${index}: ${'y'.repeat(index * 1_000)}`
       const { token } = await stream.append(Buffer.from(text))
       const proof = await stream.prove(token)
-      const { blocks } = await verifyProofFile(encodeProof({ ...proof, seals: [] }), verifySignature, {
+      const { records: blocks } = await verifyProofFile(encodeProof({ ...proof, seals: [] }), verifySignature, {
         seals: proof.seals,
         stream: stream.id
       })
@@ -75,12 +75,12 @@ describe('proofs', () => {
   it('verify every certificate from genesis to tail', async () => {
     const result = await stream.verify()
 
-    expect(result.blocks.data).to.equal(LINES + PROVEN + 5)
-    expect(result.certificates).to.equal(result.blocks.seal).and.to.be.above(3)
+    expect(result.entries.data).to.equal(LINES + PROVEN + 5)
+    expect(result.certificates).to.equal(result.entries.seal).and.to.be.above(3)
   })
 
   it('can be created later for blocks in sealed segments', async () => {
-    const { blocks } = await verifyProofFile(encodeProof(await stream.prove({ height: 0 })), verifySignature)
+    const { records: blocks } = await verifyProofFile(encodeProof(await stream.prove({ height: 0 })), verifySignature)
     expect(blocks).to.have.length(1)
   })
 
@@ -91,7 +91,7 @@ describe('proofs', () => {
       await cluster.startNode(index)
     }
     const again = await (await cluster.connect()).openStream('proven')
-    expect(await failureOf(again.prove({ height: 1_000_000 }))).to.be.instanceOf(BlockNotFoundError)
+    expect(await failureOf(again.prove({ height: 1_000_000 }))).to.be.instanceOf(RecordNotFoundError)
   })
 
   it('remain valid when the cluster is gone', async () => {
@@ -101,7 +101,7 @@ describe('proofs', () => {
 
     const texts: string[] = []
     for (const file of files) {
-      const { blocks, signers, stream: id } = await verifyProofFile(file, verifySignature)
+      const { records: blocks, signers, stream: id } = await verifyProofFile(file, verifySignature)
       expect(id).to.equal(stream.id)
       expect(signers.length).to.be.at.least(2)
       texts.push(...blocks.map(({ data }) => Buffer.from(data).toString()))

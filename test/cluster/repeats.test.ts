@@ -2,7 +2,7 @@ import { expect } from 'chai'
 import fc from 'fast-check'
 import { SequenceTakenError } from '../../src/base/errors.js'
 import { VirtualCluster } from './virtual-cluster.js'
-import type { AckedFrame, Client, Stream, StreamBlock, Writer } from '../../src/api/surface.js'
+import type { AckedBatch, Client, Stream, StreamRecord, Writer } from '../../src/api/surface.js'
 
 const BLOCKS = 40
 const BLOCK_BYTES = 600
@@ -40,8 +40,8 @@ describe('a producer that repeats blocks that may have been written', () => {
     await Promise.all(flushed)
   }
 
-  const blocksOf = async (name: string): Promise<StreamBlock[]> => {
-    const found: StreamBlock[] = []
+  const blocksOf = async (name: string): Promise<StreamRecord[]> => {
+    const found: StreamRecord[] = []
     for await (const block of stream.stream({ fresh: true })) {
       if (Buffer.from(block.data).toString().startsWith(`${name} `)) {
         found.push(block)
@@ -69,7 +69,7 @@ describe('a producer that repeats blocks that may have been written', () => {
           await Promise.all(others)
           await first.close()
 
-          const acked: AckedFrame[] = []
+          const acked: AckedBatch[] = []
           const lastSequence = Math.min(from, written)
           await using second = stream.writer({
             name,

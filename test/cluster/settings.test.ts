@@ -73,12 +73,12 @@ describe('changed settings', () => {
   })
 
   it('are visible to clients that open the stream later', async () => {
-    const small = await client.createStream('grown', { content: 'bytes', frameBytesMax: 8 * KiB })
-    await small.alter({ frameBytesMax: 256 * KiB, durability: 'interval' })
+    const small = await client.createStream('grown', { content: 'bytes', batchBytesMax: 8 * KiB })
+    await small.alter({ batchBytesMax: 256 * KiB, durability: 'interval' })
     // a node that doesn't know about the new segment yet returns the old settings
     const later = await eventually('the new settings are known', async () => {
       const opened = await (await cluster.connect()).openStream('grown')
-      return opened.settings.frameBytesMax === 256 * KiB && opened
+      return opened.settings.batchBytesMax === 256 * KiB && opened
     })
     expect(later.settings.durability).to.equal('interval')
     expect((await later.append(Buffer.alloc(100 * KiB))).height).to.be.above(0)
@@ -92,9 +92,9 @@ describe('changed settings', () => {
   })
 
   it('are rejected without any effect if they are invalid', async () => {
-    expect(await failureOf(stream.alter({ frameBytesMax: 1024 }))).to.be.instanceOf(InvalidDescriptorError).with
+    expect(await failureOf(stream.alter({ batchBytesMax: 1024 }))).to.be.instanceOf(InvalidDescriptorError).with
       .property('message').that.includes('Choose a larger segmentBytes')
-    expect((await stream.info()).settings).to.include({ frameBytesMax: 1024 * KiB })
+    expect((await stream.info()).settings).to.include({ batchBytesMax: 1024 * KiB })
   })
 
   it('can reduce the number of shards, and keep the master', async () => {

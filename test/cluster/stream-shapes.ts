@@ -16,7 +16,7 @@ const KEYS = 12
 /** 15 of these fill a segment. */
 const VALUE_BYTES = 4_000
 const SEGMENT_BYTES = 64 * 1024
-export const LARGE = { blockBytesMax: LARGE_BLOCK_BYTES_MAX }
+export const LARGE = { recordBytesMax: LARGE_BLOCK_BYTES_MAX }
 
 /** Where the shapes are built. */
 export interface Site {

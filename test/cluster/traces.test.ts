@@ -243,7 +243,7 @@ describe('traces in a program that uses OpenTelemetry', () => {
       await (await discreet.openStream('imports')).append({ value: 'two' })
     })
 
-    expect((await imports.poll({ fresh: true })).map(block => block.record().headers)).to.deep.equal([[], []])
+    expect((await imports.poll({ fresh: true })).map(block => block.parts().headers)).to.deep.equal([[], []])
   })
 
   it("do not include the program's other activities, and load nothing if it has no tracing", async () => {

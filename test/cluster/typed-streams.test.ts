@@ -4,7 +4,7 @@ import { SchemaError, verifyProof, verifySignature } from '../../src/api/index.j
 import { failureOf } from './eventually.js'
 import { VirtualCluster } from './virtual-cluster.js'
 import type { CatenaryError } from '../../src/api/index.js'
-import type { Client, Schema, StoreOptions, Stream, StreamBlock } from '../../src/api/surface.js'
+import type { Client, Schema, StoreOptions, Stream, StreamRecord } from '../../src/api/surface.js'
 
 /** It accepts a price as text, and returns it as a number, so a test sees whether the schema was applied. */
 const schema = v.object({ price: v.pipe(v.string(), v.transform(Number)) })
@@ -30,7 +30,7 @@ class Secret {
   }
 }
 
-function priceOf (block: StreamBlock<{ price: number } | null> | undefined): number | undefined {
+function priceOf (block: StreamRecord<{ price: number } | null> | undefined): number | undefined {
   return block?.json()?.price
 }
 
@@ -103,7 +103,7 @@ describe('the library, for a program in TypeScript', () => {
       await orders.table().get('ada', { authors }),
       ...await all(orders.stream()),
       ...await all(orders.stream({ key: 'ada' })),
-      ...(await all(orders.frames())).flatMap(batch => [...batch.blocks()]),
+      ...(await all(orders.frames())).flatMap(batch => [...batch.records()]),
       ...await orders.poll(),
       ...await orders.longPoll(),
       ...await orders.fetchBatch({ from: token }),
@@ -111,12 +111,12 @@ describe('the library, for a program in TypeScript', () => {
       await orders.table().get('ada', { proof: true }),
       ...await orders.table().getMany(['ada']),
       view.get('ada'),
-      (await fetching.next())!.block
+      (await fetching.next())!.record
     ]
-    await orders.group('one', { from: 'start' }).consume(({ block }) => blocks.push(block))
-    await orders.group('many', { from: 'start' }).consumeBatch(([first]) => blocks.push(first!.block))
+    await orders.group('one', { from: 'start' }).consume(({ record: block }) => blocks.push(block))
+    await orders.group('many', { from: 'start' }).consumeBatch(([first]) => blocks.push(first!.record))
     for await (const delivery of orders.group('loop', { from: 'start' }).deliveries()) {
-      blocks.push(delivery.block)
+      blocks.push(delivery.record)
       await delivery.ack()
     }
     await Promise.all([view.close(), fetching.close()])
@@ -177,7 +177,7 @@ describe('the library, for a program in TypeScript', () => {
     const audit = await client.createStream('audit', { content: 'records' })
     const headers = [['type', 'old'], ['type', 'paid'], ['__proto__', null], ['raw', Uint8Array.of(255)]] as const
     const { token, timestamp } = await audit.append({ key: 'ada', headers, value: '[1]' })
-    const { blocks } = await verifyProof(await audit.prove(token), verifySignature, { stream: audit.id })
+    const { records: blocks } = await verifyProof(await audit.prove(token), verifySignature, { stream: audit.id })
 
     for (const block of [blocks[0]!, await audit.fetch(token)]) {
       expect([block.key(), block.text(), block.json<number[]>()]).to.deep.equal(['ada', '[1]', [1]])
@@ -201,7 +201,7 @@ describe('the library, for a program in TypeScript', () => {
 
     await client.transaction(tx => tx.append(stream, { key: 'ada', tombstone: true }))
     await stream.table().update('ada', () => null)
-    expect((await all(stream.stream())).map(block => block.record().value == null)).to.deep.equal([true, true])
+    expect((await all(stream.stream())).map(block => block.parts().value == null)).to.deep.equal([true, true])
   })
 
   it("stores the schema's result, with its defaults and without the fields that it removes", async () => {
@@ -419,7 +419,7 @@ describe('the library, for a program in TypeScript', () => {
   it('appends a tombstone that was read', async () => {
     const stream = await client.createStream('tombstones', { content: 'records' })
     const first = await stream.fetch((await stream.append({ key: 'ada', value: null })).token)
-    const second = await stream.fetch((await stream.append(first.record())).token)
+    const second = await stream.fetch((await stream.append(first.parts())).token)
 
     expect([...second.data]).to.deep.equal([...first.data])
   })

@@ -52,7 +52,7 @@ export type VirtualNodeOptions = Partial<
     | 'onLog'
     | 'repairBytesPerSecond'
     | 'repairDelayMs'
-    | 'roomBytes'
+    | 'diskSpaceBytes'
     | 'scrubPeriodMs'
     | 'trimDelayMs'
   >
@@ -63,11 +63,11 @@ export interface SuccessorOptions extends VirtualOptions {
   readonly run?: number
 }
 
-export interface VirtualOptions extends Omit<VirtualNodeOptions, 'roomBytes'> {
+export interface VirtualOptions extends Omit<VirtualNodeOptions, 'diskSpaceBytes'> {
   /** the number of cells of node `index` @default 1 */
   readonly cells?: (index: number) => number
   /** room of node `index` */
-  readonly roomBytes?: (index: number) => number | undefined
+  readonly diskSpaceBytes?: (index: number) => number | undefined
   /** meter of node `index` @default no metrics */
   readonly meter?: (index: number) => Meter
   /** failure domain of node `index` */
@@ -121,16 +121,16 @@ class Machines extends CalmCluster {
       scrubPeriodMs: undefined,
       trimDelayMs: undefined,
       ...this.#options,
-      roomBytes: this.#options.roomBytes?.(this.#indexOf(machine)),
+      diskSpaceBytes: this.#options.diskSpaceBytes?.(this.#indexOf(machine)),
       ...this.ownOptions.get(this.machines[this.#indexOf(machine)]!)
     }
   }
 
   archiveOf (machine: SimMachine, { process }: Life): NodeArchiveParts {
-    const { roomBytes, trimDelayMs } = this.nodeOptionsOf(machine)
+    const { diskSpaceBytes, trimDelayMs } = this.nodeOptionsOf(machine)
     const store = this.#options.hasArchive === true ? this.bucket.storeOf(process, machine.name) : undefined
 
-    return { store, roomBytes, trimDelayMs, maintenance: {} }
+    return { store, roomBytes: diskSpaceBytes, trimDelayMs, maintenance: {} }
   }
 
   meterOf (machine: SimMachine): Meter | undefined {
@@ -338,14 +338,22 @@ export class VirtualCluster extends Cluster<Node> {
 
   node (index: number): Node {
     const core = this.world.machines[index]!.life!.core!
-    const { peerId, addresses, http, removed, unsupported } = core
+    const { peerId, addresses, metrics: http, removed, unsupported } = core
     const client = (): Client => {
       const local = core.client()
       this.time.calls.watch(local)
       return local
     }
 
-    return { peerId, addresses, http, removed, unsupported, client, stop: async () => await this.stopNode(index) }
+    return {
+      peerId,
+      addresses,
+      metrics: http,
+      removed,
+      unsupported,
+      client,
+      stop: async () => await this.stopNode(index)
+    }
   }
 
   async startNode (index: number, options: VirtualNodeOptions = {}): Promise<Node> {

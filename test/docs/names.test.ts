@@ -12,10 +12,10 @@ const FOREIGN = ['test/features/NAME/', 'AbortError', '--import', '--no-hooks', 
 const MESSAGES = [
   'could not compact',
   'cutting heights',
-  'have lost committed blocks',
+  'have lost committed records',
   'its epochs are used up',
   'quarantined segment',
-  'refused to cut the committed blocks',
+  'refused to cut the committed records',
   'reports impossible values',
   'which this node had as master',
   'FORKED STREAM'

@@ -36,7 +36,7 @@ export function stepsOf (page: string): Step[] {
           : { kind: 'command', line: line!.slice(2), shown: shown.join('\n') }
       })
     }
-    expect(page, `a block that isn't run:\n${code}`).to.equal('README.md')
+    expect(page, `a record that isn't run:\n${code}`).to.equal('README.md')
     return []
   })
 }

@@ -100,7 +100,7 @@ describe('erasing a record', () => {
   const failUntil = async (group: Group, isDone: () => Promise<boolean>, failsAlways = false): Promise<void> => {
     await group.create()
     const stop = new AbortController()
-    const consuming = group.consume(({ block }) => {
+    const consuming = group.consume(({ record: block }) => {
       if (failsAlways || block.text().includes(MARKER)) {
         throw new Error(`no account for ${MARKER}`)
       }

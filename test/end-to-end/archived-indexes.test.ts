@@ -430,7 +430,7 @@ describe('an indexed stream in the archive', () => {
   })
 
   it('leaves at most 15 % of its bytes on a node', async () => {
-    const settings = { indexedHeaders: ['type', 'customer'], segmentBytes: SEGMENT_BYTES, frameBytesMax: 16 * 1024 }
+    const settings = { indexedHeaders: ['type', 'customer'], segmentBytes: SEGMENT_BYTES, batchBytesMax: 16 * 1024 }
     const stream = await client.createStream('measured', settings)
     const writer = stream.writer()
     // A segment of 64 MiB has a thousand times as many events, orders and customers.

@@ -7,7 +7,7 @@ import { backup } from '../../src/features/backup/index.js'
 import {
   ArchiveDamagedError,
   ArchiveUnavailableError,
-  BlockNotFoundError,
+  RecordNotFoundError,
   ErasedError,
   TrimmedError
 } from '../../src/base/errors.js'
@@ -23,7 +23,7 @@ import { dataFiles } from '../cluster/data-files.js'
 import { eventually } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
 import { runCommand } from '../cluster/run-command.js'
-import type { AppendResult, Client, Stream, StreamBlock } from '../../src/api/surface.js'
+import type { AppendResult, Client, Stream, StreamRecord } from '../../src/api/surface.js'
 
 const SEGMENT_BYTES = 64 * 1024
 /** Each segment has 8 of them, so that 4 are archived, one more is sealed, and one is open. */
@@ -43,8 +43,8 @@ describe('segments that only the archive has', function () {
   const all = Array.from({ length: BLOCKS }, (_, index) => index)
   let get: PropertyDescriptor
 
-  const indexOf = (block: Pick<StreamBlock, 'text'>): number => Number(/^<(\d+)>/.exec(block.text())![1])
-  const indexes = async (blocks: AsyncIterable<StreamBlock>): Promise<number[]> => (await collect(blocks)).map(indexOf)
+  const indexOf = (block: Pick<StreamRecord, 'text'>): number => Number(/^<(\d+)>/.exec(block.text())![1])
+  const indexes = async (blocks: AsyncIterable<StreamRecord>): Promise<number[]> => (await collect(blocks)).map(indexOf)
   const cli = async (...args: string[]): ReturnType<typeof runCommand> =>
     await runCommand(cluster, args, { connect: async () => await Promise.reject(new Error('it has connected')) })
   /** Runs a function before each read of a stream's objects. */
@@ -141,7 +141,7 @@ describe('segments that only the archive has', function () {
     const stream = await (await cluster.connect()).openStream('stalled')
     const { token } = appended.stalled.at(-1)!
 
-    expect((await verifyProof(await stream.prove(token), verifySignature)).blocks[0]!.token).to.equal(token)
+    expect((await verifyProof(await stream.prove(token), verifySignature)).records[0]!.token).to.equal(token)
   })
 
   it('are read from the start, a height, a token and a time', async () => {
@@ -154,12 +154,12 @@ describe('segments that only the archive has', function () {
     expect(await indexes(stream.stream({ last: 40, limit: 1 }))).to.deep.equal([4])
     expect(await stream.heightAt(timestamp)).to.equal(height)
     expect(indexOf(await (await cluster.connect()).fetch(token))).to.equal(13)
-    await expectFailure(stream.fetch(`${token.split('.')[0]!}.${stream.id}`), BlockNotFoundError)
+    await expectFailure(stream.fetch(`${token.split('.')[0]!}.${stream.id}`), RecordNotFoundError)
   })
 
   it('are listed, proven and verified', async () => {
     const { token } = appended.orders[9]!
-    const { blocks } = await verifyProof(await streams.orders.prove(token), verifySignature, {
+    const { records: blocks } = await verifyProof(await streams.orders.prove(token), verifySignature, {
       stream: streams.orders.id
     })
 
@@ -172,7 +172,7 @@ describe('segments that only the archive has', function () {
     const consumed = new Set<number>()
     const ending = new AbortController()
     await streams.orders.group('workers', { from: 'start' }).consume(delivery => {
-      if (consumed.add(indexOf(delivery.block)).size === BLOCKS) {
+      if (consumed.add(indexOf(delivery.record)).size === BLOCKS) {
         ending.abort()
       }
     }, { signal: ending.signal })
@@ -300,13 +300,13 @@ describe('segments that only the archive has', function () {
 
       expect(await indexes(stream.stream())).to.deep.equal(all.toSpliced(20, 1))
       expect(await stream.heightAt(last.timestamp)).to.equal(last.height)
-      expect(toText((await verifyProof(await stream.prove(last.token), verifySignature)).blocks[0]!.data)).to.include(
+      expect(toText((await verifyProof(await stream.prove(last.token), verifySignature)).records[0]!.data)).to.include(
         '<43>'
       )
       expect(await stream.verify()).to.include({ token: last.token, erased: 1 })
       expect(await cli('read', 'stalled', '--archive', location)).to.include({ code: 1 })
       expect((await cli('read', 'stalled', '--archive', location, '--accept-erased')).stderr)
-        .to.include(`the block at height ${height} has no data`)
+        .to.include(`the record at height ${height} has no data`)
     })
   })
 })

@@ -207,7 +207,7 @@ describe('the audit of a range', () => {
   it('makes its proofs smaller where the records are large, and larger again after them', async () => {
     const stream = await create('large', {
       segmentBytes: 128 * 1024 * 1024,
-      blockBytesMax: LARGE_BLOCK_BYTES_MAX,
+      recordBytesMax: LARGE_BLOCK_BYTES_MAX,
       replication: 1
     })
     await append(stream, 0, 5, 8 * 1024 * 1024)
@@ -351,7 +351,7 @@ describe('the audit of a range', () => {
       .to.deep.equal([`The file is invalid: it rests on the recovery ${recovery}, which isn't accepted`])
     expect(await catenary(`verify-proof kept.json restored.proofs --stream ${stream.id} --recovery ${recovery}`))
       .to.contain('same history').and.contain('24 records with data')
-    expect(await refusal(`prove restored --from ${resumeAt - 1}`)).to.contain('LostBlocks')
+    expect(await refusal(`prove restored --from ${resumeAt - 1}`)).to.contain('LostRecords')
     expect(await catenary(`stream verify restored --has ${kept.token}`)).to.contain(`Their heights: ${kept.height}\n`)
 
     await catenary('backup after-restore')

@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto'
 import { expect } from 'chai'
 import { hashToId } from '../../src/chain/index.js'
 import {
-  BlockNotFoundError,
+  RecordNotFoundError,
   DirectoryLockedError,
   InvalidArgumentError,
   StreamNotFoundError,
@@ -104,11 +104,11 @@ describe('bad input', () => {
 
   it("in a client's valid format gets a descriptive error", async () => {
     const unknown = hashToId(randomBytes(32))
-    expect(await failureOf(client.fetch(`${stream.id}.${unknown}`))).to.be.instanceOf(BlockNotFoundError)
+    expect(await failureOf(client.fetch(`${stream.id}.${unknown}`))).to.be.instanceOf(RecordNotFoundError)
     for (const fetching of [client.fetch(`${unknown}.${unknown}`), stream.fetch(`${unknown}.${unknown}`)]) {
-      expect(await failureOf(fetching)).to.be.instanceOf(BlockNotFoundError).with.property(
+      expect(await failureOf(fetching)).to.be.instanceOf(RecordNotFoundError).with.property(
         'message',
-        `No block at ${unknown}.${unknown}`
+        `No record at ${unknown}.${unknown}`
       )
     }
     expect(await failureOf(client.openStream('nowhere'))).to.be.instanceOf(StreamNotFoundError)

@@ -104,7 +104,7 @@ describe('compressed streams', () => {
   }
 
   async function read (stream: Stream): Promise<string[]> {
-    return (await stream.poll({ fresh: true })).map(block => toText(block.record().value!))
+    return (await stream.poll({ fresh: true })).map(block => toText(block.parts().value!))
   }
 
   /** Waits until each node reports to a native reader that the stream's first segment is compressed. */

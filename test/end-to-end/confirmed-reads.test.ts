@@ -20,7 +20,7 @@ describe('confirmed reads', () => {
   let operator: Client
 
   before(async () => {
-    cluster = await LocalCluster.start(4, { closed: true, http: '127.0.0.1:0' })
+    cluster = await LocalCluster.start(4, { closed: true, metrics: '127.0.0.1:0' })
     operator = await cluster.operator()
   })
   after(async () => {
@@ -117,7 +117,7 @@ describe('confirmed reads', () => {
     const outsider = cluster.node(cluster.file.nodes.findIndex(({ peerId }) => !shards.includes(peerId)))
     await using own = outsider.client()
     const blocks = await collect((await own.openStream('payments')).stream({ node: liar, limit: 1 }))
-    const metrics = await (await fetch(`${outsider.http}/metrics`)).text()
+    const metrics = await (await fetch(`${outsider.metrics}/metrics`)).text()
 
     expect(blocks.map(block => block.text())).to.deep.equal(['pay 10 to ada'])
     expect(metrics.match(/^catenary_invalid_data_total.*/gm)).to.deep.equal([

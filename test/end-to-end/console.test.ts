@@ -681,7 +681,7 @@ describe('the console', () => {
     await closed.trim({ before: 'end' })
     await closed.append('kept needle')
     await closed.lock()
-    const [{ blocks: survivors }, { blocks: kept }] = [await prices.size(), await closed.size()]
+    const [{ entries: survivors }, { entries: kept }] = [await prices.size(), await closed.size()]
     const own = await startConsole(await cluster.operator())
 
     try {

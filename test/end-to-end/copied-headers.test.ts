@@ -4,21 +4,21 @@ import { ID_HEADER, SIGNATURE_HEADER } from '../../src/chain/index.js'
 import { COPIES_RECORDS, DEAD_LETTER_TOPIC } from '../../src/features/kafka/share/share-settings.js'
 import { eventually } from '../cluster/eventually.js'
 import { offsetsOf, ShareFixture } from '../features/kafka/share-fixture.js'
-import type { Client, Stream, StreamBlock, StreamSettings } from '../../src/api/surface.js'
+import type { Client, Stream, StreamRecord, StreamSettings } from '../../src/api/surface.js'
 
 const JOB = { key: 'ada', value: 'send the invoice', headers: { tenant: 'north' } }
 const COPIED = ['tenant=north', 'original-id=delivery-7']
 
 /** Returns a record's headers, except those that describe the origin of a dead letter. */
-function headersOf (block: StreamBlock): string[] {
+function headersOf (block: StreamRecord): string[] {
   const isOrigin = (name: string): boolean =>
     /^(catenary-|__dlq\.)/.test(name) && name !== ID_HEADER && name !== SIGNATURE_HEADER
 
-  return block.record().headers.filter(({ name }) => !isOrigin(name))
+  return block.parts().headers.filter(({ name }) => !isOrigin(name))
     .map(({ name, value }) => name === SIGNATURE_HEADER ? name : `${name}=${Buffer.from(value ?? []).toString()}`)
 }
 
-async function firstIn (stream: Stream): Promise<StreamBlock> {
+async function firstIn (stream: Stream): Promise<StreamRecord> {
   return await eventually('the record is copied', async () => (await stream.poll())[0])
 }
 
@@ -44,7 +44,7 @@ describe('a copy of a signed record with an id', () => {
     return stream
   }
 
-  async function sharedDeadLetter (copiesRecords: boolean): Promise<{ jobs: Stream, letter: StreamBlock }> {
+  async function sharedDeadLetter (copiesRecords: boolean): Promise<{ jobs: Stream, letter: StreamRecord }> {
     const dead = await site.deadLetterTopic(`jobs.dead-${streams++}`)
     const { name, stream } = await site.queue(0, {
       [DEAD_LETTER_TOPIC]: dead.name,
@@ -68,7 +68,7 @@ describe('a copy of a signed record with an id', () => {
     await working
 
     expect(headersOf(letter)).to.deep.equal(COPIED)
-    await jobs.append(letter.record())
+    await jobs.append(letter.parts())
     expect(await jobs.poll()).to.have.length(2)
   })
 
@@ -76,7 +76,7 @@ describe('a copy of a signed record with an id', () => {
     const { jobs, letter } = await sharedDeadLetter(true)
 
     expect(headersOf(letter)).to.deep.equal(COPIED)
-    await jobs.append(letter.record())
+    await jobs.append(letter.parts())
     expect(await jobs.poll()).to.have.length(2)
   })
 
@@ -89,7 +89,7 @@ describe('a copy of a signed record with an id', () => {
   for (
     const [what, map, expected] of [
       ['without a map', undefined, COPIED],
-      ['whose map passes the headers on', (block: StreamBlock) => ({ ...block.record(), value: 'other' }), COPIED],
+      ['whose map passes the headers on', (block: StreamRecord) => ({ ...block.parts(), value: 'other' }), COPIED],
       ['whose map sets an id of its own', () => ({ value: 'other', headers: { [ID_HEADER]: 'own' } }), [
         `${ID_HEADER}=own`
       ]]

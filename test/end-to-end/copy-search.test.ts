@@ -34,7 +34,7 @@ describe('the search for copies', function () {
       }
       const requests = await eventually('all copies are due', async () => {
         const all = await invoices.erasures.list()
-        return all.reduce((sum, { blocks }) => sum + blocks, 0) === ERASURES && all
+        return all.reduce((sum, { records: blocks }) => sum + blocks, 0) === ERASURES && all
       })
 
       expect(requests.length, 'the number of rounds').to.be.above(30)

@@ -1,10 +1,10 @@
 import { expect } from 'chai'
-import { frameBytesMax } from '../../src/chain/index.js'
-import { blockBytesMax } from '../../src/client/write/frame-size.js'
+import { batchBytesMax } from '../../src/chain/index.js'
+import { recordBytesMax } from '../../src/client/write/frame-size.js'
 import { readGroup, readGroups } from '../../src/console-page/worker/groups.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { VirtualCluster } from '../cluster/virtual-cluster.js'
-import type { Client, Stream, StreamBlock } from '../../src/api/surface.js'
+import type { Client, Stream, StreamRecord } from '../../src/api/surface.js'
 
 describe('dead letters', function () {
   this.timeout(120_000)
@@ -20,9 +20,9 @@ describe('dead letters', function () {
     await cluster.stop()
   })
 
-  const blocksOf = async (stream: Stream): Promise<StreamBlock[]> => await stream.poll()
-  const headersOf = (block: StreamBlock): Record<string, string> =>
-    Object.fromEntries(block.record().headers.map(({ name, value }) => [name, Buffer.from(value ?? []).toString()]))
+  const blocksOf = async (stream: Stream): Promise<StreamRecord[]> => await stream.poll()
+  const headersOf = (block: StreamRecord): Record<string, string> =>
+    Object.fromEntries(block.parts().headers.map(({ name, value }) => [name, Buffer.from(value ?? []).toString()]))
   const heightsOf = async (stream: Stream): Promise<number[]> =>
     (await blocksOf(stream)).map(block => Number(headersOf(block)['catenary-height']))
 
@@ -35,8 +35,8 @@ describe('dead letters', function () {
   ): Promise<void> => {
     const stop = new AbortController()
     const group = source.group(name, { from: 'start', maxDeliveries: 1, deadLetters: target })
-    const working = group.consume(async ({ block }) => {
-      const text = Buffer.from(source.settings.content === 'records' ? block.record().value ?? [] : block.data)
+    const working = group.consume(async ({ record: block }) => {
+      const text = Buffer.from(source.settings.content === 'records' ? block.parts().value ?? [] : block.data)
         .toString()
       const name = text.startsWith('55') ? '5' : text
       if (failing.includes(name)) {
@@ -63,7 +63,7 @@ describe('dead letters', function () {
       value: 'four'
     })
     const { settings } = orders
-    const largestBytes = blockBytesMax(frameBytesMax({ capacity: settings.segmentBytes, settings })) - 20
+    const largestBytes = recordBytesMax(batchBytesMax({ capacity: settings.segmentBytes, settings })) - 20
     await orders.append({ value: '5'.repeat(largestBytes) })
     await orders.append({ value: 'six' }) // shows that the handler works
     await consume(orders, 'orders.dead', ['two', 'four', '5'])
@@ -71,11 +71,11 @@ describe('dead letters', function () {
     const dead = await client.openStream('orders.dead')
     const [letter, manyHeaders, large, ...others] = await blocksOf(dead)
     expect(others).to.deep.equal([])
-    expect(manyHeaders!.record().headers.length, 'its own and seven more').to.equal(71)
+    expect(manyHeaders!.parts().headers.length, 'its own and seven more').to.equal(71)
     expect(headersOf(manyHeaders!)).to.include({ h0: 'x', 'catenary-height': '3' })
-    expect(large!.record().value!.length).to.equal(largestBytes)
+    expect(large!.parts().value!.length).to.equal(largestBytes)
     expect(headersOf(large!)).to.include({ 'catenary-height': '4' })
-    const { key, value } = letter!.record()
+    const { key, value } = letter!.parts()
     expect([key, value].map(bytes => Buffer.from(bytes!).toString())).to.deep.equal(['k', 'two'])
     expect(headersOf(letter!)).to.deep.include({
       trace: 'abc',
@@ -131,7 +131,7 @@ describe('dead letters', function () {
     await Promise.all([consume(jobs, 'jobs.dead', failing), consume(jobs, 'jobs.dead', failing)])
     const dead = await client.openStream('jobs.dead')
     expect(await heightsOf(dead)).to.deep.equal([9])
-    expect(Buffer.from((await blocksOf(dead))[0]!.record().value!).toString()).to.equal('job 9')
+    expect(Buffer.from((await blocksOf(dead))[0]!.parts().value!).toString()).to.equal('job 9')
 
     await group.reset('start')
     await Promise.all([
@@ -143,8 +143,8 @@ describe('dead letters', function () {
   })
 
   it('stay in the group while they are too large for the target, and are copied once it accepts them', async () => {
-    const blockBytesMax = 2 * 1024 * 1024
-    const films = await client.createStream('films', { content: 'bytes', replication: 1, blockBytesMax })
+    const recordBytesMax = 2 * 1024 * 1024
+    const films = await client.createStream('films', { content: 'bytes', replication: 1, recordBytesMax })
     const dead = await client.createStream('films.dead', { replication: 1, content: 'records' })
     const film = '5'.repeat(1_500_000)
     await films.append(film)
@@ -153,9 +153,9 @@ describe('dead letters', function () {
     const consuming = consume(films, 'films.dead', ['5'])
 
     expect((await warned).message).to.match(/height 0 has 1500\d{3} bytes, more than films.dead accepts/)
-    await (await (await cluster.operator()).openStream('films.dead')).alter({ blockBytesMax })
+    await (await (await cluster.operator()).openStream('films.dead')).alter({ recordBytesMax })
     await consuming
-    expect((await blocksOf(dead)).map(block => block.record().value!.length)).to.deep.equal([film.length])
+    expect((await blocksOf(dead)).map(block => block.parts().value!.length)).to.deep.equal([film.length])
   })
 
   it('can not be copied to a stream of bytes from records, or to their own stream', async () => {

@@ -38,7 +38,7 @@ async function commandsOf (page: string): Promise<string[]> {
 }
 
 async function valuesOf (stream: Stream): Promise<string[]> {
-  return (await collect(stream.stream({ fresh: true }))).map(block => Buffer.from(block.record().value!).toString())
+  return (await collect(stream.stream({ fresh: true }))).map(block => Buffer.from(block.parts().value!).toString())
 }
 
 describe('a cluster that was destroyed', () => {
@@ -83,7 +83,7 @@ describe('a cluster that was destroyed', () => {
       const billed: string[] = []
       while (billed.length < toBill) {
         for (const delivery of await group.fetch(1, { waitMs: 5_000 })) {
-          billed.push(Buffer.from(delivery.block.record().value!).toString())
+          billed.push(Buffer.from(delivery.record.parts().value!).toString())
           await delivery.ack()
         }
       }

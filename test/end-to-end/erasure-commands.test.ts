@@ -16,7 +16,7 @@ describe('the commands for erasures and backups, in a cluster with permissions',
   let operator: Client
 
   before(async () => {
-    cluster = await LocalCluster.start(2, { closed: true, http: '127.0.0.1:0' })
+    cluster = await LocalCluster.start(2, { closed: true, metrics: '127.0.0.1:0' })
     operator = await cluster.operator()
   })
   after(async () => {
@@ -53,7 +53,7 @@ describe('the commands for erasures and backups, in a cluster with permissions',
     const officer = await keyWith(['erase'], 'calls')
     expect((await catenary('stream erase calls 1', officer)).code).to.equal(0)
     expect(await erasedIn(stream)).to.deep.equal([1])
-    expect((await catenary('stream erase calls 7', officer)).stderr).to.contain('there is no such block')
+    expect((await catenary('stream erase calls 7', officer)).stderr).to.contain('there is no such record')
     expect((await catenary('stream erase calls --record-key ada', officer)).stderr).to.contain("needs 'read'")
     expect((await catenary('read calls', officer)).code).to.equal(1)
 
@@ -118,7 +118,7 @@ describe('the commands for erasures and backups, in a cluster with permissions',
 
   it('back up with `observe` and `read`, and report the age of the last backup as a metric', async () => {
     const age = async (): Promise<number> => {
-      const metrics = await (await fetch(`${cluster.node(0).http}/metrics`)).text()
+      const metrics = await (await fetch(`${cluster.node(0).metrics}/metrics`)).text()
       return Number(/^catenary_backup_age_seconds\S* (.*)$/m.exec(metrics)?.[1])
     }
     await (await create('people')).group('billing').create()

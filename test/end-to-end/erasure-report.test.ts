@@ -216,7 +216,7 @@ describe('the report of an erasure', function () {
       await orders.group('shipping', { from: 'start' }).consumeBatch(async deliveries => {
         await client.transaction(tx => {
           for (const delivery of deliveries) {
-            tx.append(shipments, { key: delivery.block.record().key!, value: delivery.block.text() })
+            tx.append(shipments, { key: delivery.record.parts().key!, value: delivery.record.text() })
             tx.ack(delivery)
           }
         })
@@ -345,7 +345,7 @@ describe('the report of an erasure', function () {
     await copy(orders, invoices)
     await backup(client, folder)
     await trimAll(orders)
-    expect((await orders.eraseKey('ada', NOW)).map(({ blocks }) => blocks)).to.deep.equal([0])
+    expect((await orders.eraseKey('ada', NOW)).map(({ records: blocks }) => blocks)).to.deep.equal([0])
     await erasedInCluster(orders)
     await backup(client, folder)
     expect((await linesOf()).slice(2)).to.deep.equal([

@@ -86,8 +86,8 @@ describe('examples', () => {
       '0 order 1',
       '1 order 2',
       '2 order 3',
-      '10 and 989 blocks, order 1, 11 blocks',
-      'verified 1000 blocks in 1 segment(s)'
+      '10 and 989 records, order 1, 11 records',
+      'verified 1000 records in 1 segment(s)'
     ])
   })
 

@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { lineOf, writeLines } from '../cluster/lines.js'
 import { VirtualCluster } from '../cluster/virtual-cluster.js'
-import type { Client, Stream, StreamBlock } from '../../src/api/surface.js'
+import type { Client, Stream, StreamRecord } from '../../src/api/surface.js'
 
 const SEGMENT_BYTES = 64 * 1024
 const LINES = 6_000
@@ -68,8 +68,8 @@ describe('following from a future position', () => {
   })
 })
 
-async function take (stream: Stream, options: Parameters<Stream['stream']>[0]): Promise<StreamBlock[]> {
-  const blocks: StreamBlock[] = []
+async function take (stream: Stream, options: Parameters<Stream['stream']>[0]): Promise<StreamRecord[]> {
+  const blocks: StreamRecord[] = []
   for await (const block of stream.stream(options)) {
     blocks.push(block)
   }
@@ -77,6 +77,6 @@ async function take (stream: Stream, options: Parameters<Stream['stream']>[0]): 
   return blocks
 }
 
-function heightsOf (blocks: readonly StreamBlock[]): number[] {
+function heightsOf (blocks: readonly StreamRecord[]): number[] {
   return blocks.map(({ height }) => height)
 }

@@ -42,7 +42,7 @@ describe('an erasure in the source of a pipeline', function () {
   })
 
   const valuesOf = async (stream: Stream): Promise<string[]> =>
-    (await stream.poll()).map(block => toText(block.record().value!))
+    (await stream.poll()).map(block => toText(block.parts().value!))
 
   /** Copies the source, and ends the pipeline. */
   async function copy (): Promise<void> {
@@ -67,11 +67,14 @@ describe('an erasure in the source of a pipeline', function () {
     const stop = new AbortController()
     const working = Promise.all([
       source.pipe(target, { name: 'copy', signal: stop.signal }),
-      source.group('workers', { from: 'start', maxDeliveries: 1, deadLetters: 'people.dead' }).consume(({ block }) => {
-        if (block.height === heights[1]) {
-          throw new Error('not this one')
-        }
-      }, { signal: stop.signal, onError: () => {} })
+      source.group('workers', { from: 'start', maxDeliveries: 1, deadLetters: 'people.dead' }).consume(
+        ({ record: block }) => {
+          if (block.height === heights[1]) {
+            throw new Error('not this one')
+          }
+        },
+        { signal: stop.signal, onError: () => {} }
+      )
     ])
     try {
       const dead = await eventually('the copies are written', async () => {
@@ -107,7 +110,7 @@ describe('an erasure in the source of a pipeline', function () {
     await source.erase([heights[0]!, heights[2]!], { delayMs: 0 })
     const group = source.group('readers', { from: 'start' })
     const deliveries = await group.fetch(NAMES.length)
-    expect(deliveries.map(({ block }) => toText(block.record().value!))).to.deep.equal(['alan'])
+    expect(deliveries.map(({ record: block }) => toText(block.parts().value!))).to.deep.equal(['alan'])
     await deliveries[0]!.ack()
 
     await eventually('the group has done all blocks', async () => Number((await group.info()).floor) > heights[2]!)

@@ -160,7 +160,7 @@ describe('the commands of groups and pipelines', () => {
     expect(stdout).to.equal('0\n1\n2\n3\n4\n')
     expect(JSON.parse((await catenary(['group', 'info', 'many', 'few', '--json'])).stdout)).to.include({
       floor: 5,
-      lagBlocks: 7
+      lagRecords: 7
     })
   })
 
@@ -223,9 +223,9 @@ describe('the commands of groups and pipelines', () => {
     )
     expect((await catenary(['read', 'to'])).stdout).to.equal('one\ntwo\n')
     expect((await catenary(['pipeline', 'list', 'to'])).stdout).to.match(/echo +stopped +\d+ +0 +0 +1 /)
-    expect((await catenary(['pipeline', 'verify', 'to', 'echo'])).stdout).to.contain('verified 2 blocks of to')
+    expect((await catenary(['pipeline', 'verify', 'to', 'echo'])).stdout).to.contain('verified 2 records of to')
     const { stdout, stderr } = await catenary(['stream', 'verify', 'to', '--lineage'])
-    expect(stdout).to.match(/verified to: [^]*verified 2 blocks of to: /)
+    expect(stdout).to.match(/verified to: [^]*verified 2 records of to: /)
     expect(stderr).to.contain('pipeline echo:')
     expect((await catenary(['stream', 'verify', 'from', '--lineage'])).stderr).to.contain('no pipelines')
     expect((await catenary(['pipeline', 'verify', 'to', 'echo', '--map', 'nowhere.js'])).stderr).to.match(
@@ -251,7 +251,7 @@ describe('the commands of groups and pipelines', () => {
     await catenary(['stream', 'remove', pipelines[0]!.slice(3)]) // the first that is looked at
     const { code, stdout, stderr } = await catenary(['stream', 'verify', 'all', '--lineage'])
     expect(code).to.equal(1)
-    expect(stdout.match(/verified 1 block of all/g)).to.have.length(2)
+    expect(stdout.match(/verified 1 record of all/g)).to.have.length(2)
     expect(stderr).to.match(new RegExp(`not verified.*: ${pipelines[0]}`))
   })
 
@@ -272,7 +272,7 @@ describe('the commands of groups and pipelines', () => {
     const done = new AbortController()
     const piped = (await client.openStream('people/0')).pipe(copies, {
       name: 'copy',
-      map: block => block.record(),
+      map: block => block.parts(),
       signal: done.signal
     })
     await eventually('the copies exist', async () => (await copies.poll()).length === 3)

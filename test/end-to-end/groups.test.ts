@@ -13,7 +13,7 @@ import { VirtualCluster } from '../cluster/virtual-cluster.js'
 import type { Client, Delivery, Group, Stream } from '../../src/api/surface.js'
 
 const BLOCKS = 200
-const text = ({ block }: Delivery): string => Buffer.from(block.record().value ?? block.data).toString()
+const text = ({ record: block }: Delivery): string => Buffer.from(block.parts().value ?? block.data).toString()
 
 describe('a consumer group', () => {
   let cluster: VirtualCluster
@@ -86,9 +86,9 @@ describe('a consumer group', () => {
     const options = { from: 'start', order: 'key' } as const
     const last = new Map<string, number>()
     await consumeUntil([stream.group('billing', options), stream.group('billing', options)], BLOCKS, delivery => {
-      const key = Buffer.from(delivery.block.record().key!).toString()
-      expect(delivery.block.height).to.be.greaterThan(last.get(key) ?? -1)
-      last.set(key, delivery.block.height)
+      const key = Buffer.from(delivery.record.parts().key!).toString()
+      expect(delivery.record.height).to.be.greaterThan(last.get(key) ?? -1)
+      last.set(key, delivery.record.height)
     })
     expect(last.size).to.equal(7)
   })
@@ -177,7 +177,7 @@ describe('a consumer group', () => {
     )
     const { height: last } = await stream.tail()
     const heights = new Set<number>()
-    for await (const { block: { height } } of group.deliveries({ concurrency: 50 })) {
+    for await (const { record: { height } } of group.deliveries({ concurrency: 50 })) {
       heights.add(height)
       if (height === last) {
         break
@@ -257,7 +257,7 @@ describe('a consumer group', () => {
   it('keeps blocks that fail too often as dead letters, until an admin retries or skips them', async () => {
     const stream = await filled('poisoned', 5)
     const group = stream.group('billing', { from: 'start', maxDeliveries: 1 })
-    await consumeUntil([group], 3, ({ block: { height } }) => {
+    await consumeUntil([group], 3, ({ record: { height } }) => {
       if (height === 1 || height === 3) {
         throw new Error(`not ${height}`)
       }
@@ -268,7 +268,7 @@ describe('a consumer group', () => {
       [3, 'not 3', 1]
     ])
     expect((await stream.fetch(deadLetters[0]!.token)).height).to.equal(1)
-    expect(await group.info()).to.include({ deadLetters: 2, lagBlocks: 0, lagBytes: 0, isEstimate: false }).and.not.to
+    expect(await group.info()).to.include({ deadLetters: 2, lagRecords: 0, lagBytes: 0, isEstimate: false }).and.not.to
       .have.property('oldestMs')
 
     expect(await group.retry([0]).catch((err: unknown) => err)).to.be.instanceOf(InvalidArgumentError).with.property(
@@ -276,7 +276,7 @@ describe('a consumer group', () => {
     ).that.contains('block 0')
     await group.skip([])
     await group.retry([3])
-    expect(await group.info()).to.include({ deadLetters: 1, lagBlocks: 1, floor: 3 }).and.to.have.property('oldestMs')
+    expect(await group.info()).to.include({ deadLetters: 1, lagRecords: 1, floor: 3 }).and.to.have.property('oldestMs')
     await group.skip()
     expect(await consumeUntil([group], 1)).to.deep.equal(['3'])
     expect(await group.deadLetters()).to.deep.equal([])
@@ -313,7 +313,7 @@ describe('a consumer group', () => {
     })
     expect(told).to.deep.equal(['once'])
     expect(Math.max(...sizes)).to.be.within(2, 10)
-    expect(await group.info()).to.include({ lagBlocks: 0, deadLetters: 0 })
+    expect(await group.info()).to.include({ lagRecords: 0, deadLetters: 0 })
 
     await group.reset(0)
     const first = await group.next()
@@ -326,7 +326,7 @@ describe('a consumer group', () => {
     await first!.ack()
     await group.close()
     expect(await group.members()).to.deep.equal([])
-    expect(await group.info()).to.include({ floor: 1, leased: 0, lagBlocks: 29 })
+    expect(await group.info()).to.include({ floor: 1, leased: 0, lagRecords: 29 })
   })
 
   it('redelivers a failed batch before later blocks with its keys', async () => {
@@ -340,7 +340,7 @@ describe('a consumer group', () => {
         throw new Error('once')
       }
       for (const delivery of deliveries) {
-        const key = Buffer.from(delivery.block.record().key!).toString()
+        const key = Buffer.from(delivery.record.parts().key!).toString()
         done.set(key, [...done.get(key) ?? [], Number(text(delivery))])
       }
       count += deliveries.length
@@ -401,7 +401,7 @@ describe('a consumer group', () => {
     })
     expect(told).to.equal(20)
     expect(seen).to.deep.equal(Array.from({ length: 20 }, (_, n) => `${n}`))
-    expect(await group.info()).to.include({ floor: 20, lagBlocks: 0 })
+    expect(await group.info()).to.include({ floor: 20, lagRecords: 0 })
     const keyed = stream.group('keyed', { order: 'key' })
     expect(await keyed.consume(() => {}, { ackWhen: 'delivered' }).catch((err: unknown) => err)).to.be.instanceOf(
       InvalidArgumentError
@@ -489,7 +489,7 @@ describe('a consumer group', () => {
       order: 'strict',
       maxDeliveries: 10,
       sessionTimeoutMs: 30_000,
-      lagBlocks: 0
+      lagRecords: 0
     })
     await deployed.alter({ maxDeliveries: 0, sessionTimeoutMs: 20_000 })
     await deployed.create()

@@ -115,7 +115,7 @@ describe('a key at a path of its own', () => {
   })
 
   it('refuses bad input with its status, and writes nothing', async () => {
-    const [stream, path] = await create({ ...INDEXED, retention: { ageMs: 3_600_000 }, frameBytesMax: 4096 })
+    const [stream, path] = await create({ ...INDEXED, retention: { ageMs: 3_600_000 }, batchBytesMax: 4096 })
     const [, plain] = await create({})
     const [, compacted] = await create({ compact: true })
     const [, signed] = await create({ keyIndex: true, requireSignatures: true })

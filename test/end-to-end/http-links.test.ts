@@ -36,7 +36,7 @@ describe('a link', () => {
     ;[port, metricsPort] = await freePorts(2) as [number, number]
     cluster = await LocalCluster.start(1, {
       closed: true,
-      http: `${metricsPort}`,
+      metrics: `${metricsPort}`,
       httpPorts: [port],
       onLog: line => logged.push(JSON.stringify(line))
     })

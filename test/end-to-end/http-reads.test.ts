@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { buffer } from 'node:stream/consumers'
 import { expect } from 'chai'
 import { verifyProofFile } from '../../src/chain/index.js'
-import { StreamBlock } from '../../src/client/read/block.js'
+import { StreamRecord } from '../../src/client/read/stream-record.js'
 import { backup, restore } from '../../src/features/backup/index.js'
 import { PageReader } from '../../src/features/http-api/read/page-reader.js'
 import { HEARTBEAT_MS, LONG_POLL_MS, ReadResponse } from '../../src/features/http-api/read/read-response.js'
@@ -201,7 +201,7 @@ describe('reads over HTTP', () => {
     await stream.trim({ before: 'end' })
     await cluster.sleep(5_000)
 
-    const blocks = (await heldObjects(StreamBlock)).filter(block => Object.hasOwn(block, 'data'))
+    const blocks = (await heldObjects(StreamRecord)).filter(block => Object.hasOwn(block, 'data'))
     await live.return()
     await late.return()
     expect(blocks.filter(({ data }) => Buffer.from(data).includes('sent long ago')).length).to.equal(0)
@@ -210,7 +210,7 @@ describe('reads over HTTP', () => {
   it('fetch a record and its proof by the token, until it is erased', async () => {
     const [stream, path] = await create()
     const token = (await http.post(`${path}?key=ada`, '1.10')).headers['catenary-token'] as string
-    const { blocks } = await verifyProofFile((await http.get(`proof/${token}`)).body, verifySignature, {
+    const { records: blocks } = await verifyProofFile((await http.get(`proof/${token}`)).body, verifySignature, {
       stream: stream.id
     })
     const before = await http.get(path)
@@ -812,8 +812,8 @@ describe('offsets after a recovery', () => {
       expect([stale.status, stale.offset]).to.deep.equal([412, before.offset])
       succeeded(await http.post('stream/orders', '["new","newer"]', { 'if-match': before.offset }))
 
-      expect(problemIn(await http.get(`stream/orders?offset=${lost.offset}`))).to.equal('410 LostBlocksError')
-      expect(problemIn(await http.get('stream/orders?from=1'))).to.equal('410 LostBlocksError')
+      expect(problemIn(await http.get(`stream/orders?offset=${lost.offset}`))).to.equal('410 LostRecordsError')
+      expect(problemIn(await http.get('stream/orders?from=1'))).to.equal('410 LostRecordsError')
       expect((await http.get(`stream/orders?offset=${before.offset}`)).text).to.equal('["new","newer"]')
     } finally {
       await cluster.stop()

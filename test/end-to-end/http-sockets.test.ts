@@ -50,7 +50,7 @@ describe('the HTTP API of a real node', () => {
       tlsClientName: 'cn',
       oauth: await issuer.start(),
       closed: true,
-      http: `${metricsPort}`,
+      metrics: `${metricsPort}`,
       httpPorts: [port],
       httpApiOrigins: ['https://app.example'],
       httpApiProxies: [`${PROXY}/32`],

@@ -106,7 +106,7 @@ describe('an internal stream', () => {
           const { height } = await orders.append({ value: 'order' })
           const group = orders.group('billing', { from: 'start' })
           const delivery = await group.next()
-          expect(delivery!.block.height).to.equal(isRemoved ? 0 : height)
+          expect(delivery!.record.height).to.equal(isRemoved ? 0 : height)
           await delivery!.ack()
           await group.close()
         }

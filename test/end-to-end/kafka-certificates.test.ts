@@ -59,7 +59,7 @@ describe('a node that trusts an intermediate CA for Kafka clients', () => {
       tlsCertificate,
       tlsClientCa: clients.cert,
       kafkaPorts: [port],
-      http: '0'
+      metrics: '0'
     })
   })
   after(async () => {
@@ -89,7 +89,7 @@ describe('a node that trusts an intermediate CA for Kafka clients', () => {
   })
 
   it('reports when its certificate and that CA expire', async () => {
-    const text = await (await fetch(`${cluster!.node(0).http}/metrics`)).text()
+    const text = await (await fetch(`${cluster!.node(0).metrics}/metrics`)).text()
     const samples = [...text.matchAll(/^catenary_kafka_certificate_left_seconds\{certificate="(\w+)"\} (\S+)$/gm)]
 
     expect(samples.map(([, name, seconds]) => [name, Math.round(Number(seconds) / 86_400)]))

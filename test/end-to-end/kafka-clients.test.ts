@@ -119,7 +119,7 @@ describe('Kafka clients', function () {
     const orders = await client.createStream('orders', { content: 'records' })
     await orders.append({ key: 'a', headers: { of: 'native' }, value: 'one' })
     await kcat(['-b', brokers, '-P', '-t', 'orders', '-K', ':', '-Z'], 'b:two\nc:')
-    const records = (await orders.poll({ fresh: true })).map(block => ({ ...block.record(), height: block.height }))
+    const records = (await orders.poll({ fresh: true })).map(block => ({ ...block.parts(), height: block.height }))
     expect(records.map(({ key, value }) => [toText(key!), value == null ? undefined : toText(value)])).to.deep.equal([
       ['a', 'one'],
       ['b', 'two'],
@@ -185,7 +185,7 @@ describe('Kafka clients', function () {
       await producer.disconnect()
     }
     const stream = await (await cluster.connect()).openStream('from-kafkajs')
-    expect((await stream.poll({ fresh: true })).map(block => toText(block.record().value!))).to.have.members(
+    expect((await stream.poll({ fresh: true })).map(block => toText(block.parts().value!))).to.have.members(
       LINES.slice(0, 50)
     )
   })
@@ -359,7 +359,7 @@ describe('Kafka clients', function () {
     expect(await writing).to.include({ code: 0 })
     const values: string[] = []
     for await (const block of stream.stream({ from: 0, until: 'end' })) {
-      values.push(toText(block.record().value!))
+      values.push(toText(block.parts().value!))
     }
     expect(values).to.deep.equal(Array.from({ length: 400 }, (_, number) => `${number}`))
     await cluster.startNode(stopped)

@@ -38,12 +38,12 @@ describe('the records of a Kafka producer with acks=0', () => {
     await rm(folder, { recursive: true })
   })
 
-  async function start (blocksPerSecond?: number, options: LocalOptions = {}): Promise<void> {
+  async function start (recordsPerSecond?: number, options: LocalOptions = {}): Promise<void> {
     ;[port] = await freePorts(1) as [number]
     cluster = await LocalCluster.start(1, { closed: true, kafkaPorts: [port], ...options })
     operator = await cluster.operator()
     stream = await operator.createStream(TOPIC, { content: 'records' })
-    const quota = blocksPerSecond == null ? undefined : { blocksPerSecond }
+    const quota = recordsPerSecond == null ? undefined : { recordsPerSecond }
     await operator.access.grant(onlyGiven({ subject: ANONYMOUS, rights: ['append'], streams: TOPIC, quota }))
     await stream.append({ value: 'first' })
   }

@@ -37,11 +37,11 @@ describe('a record of 8 MiB', () => {
     await client.createStream(name, {
       content: 'records',
       segmentBytes: SEGMENT_BYTES,
-      blockBytesMax: LARGE_BLOCK_BYTES_MAX,
+      recordBytesMax: LARGE_BLOCK_BYTES_MAX,
       ...settings
     })
   const digestsOf = async (stream: Stream): Promise<string[]> =>
-    (await collect(stream.stream({ fresh: true }))).map(block => digestOf(block.record().value))
+    (await collect(stream.stream({ fresh: true }))).map(block => digestOf(block.parts().value))
 
   /** Commits the transaction `large` on a new connection, and returns the error code. */
   const commitAt = async (port: number): Promise<number | undefined> => {
@@ -75,10 +75,10 @@ describe('a record of 8 MiB', () => {
       limit: BLOCK_BYTES_MAX
     })
 
-    await stream.alter({ blockBytesMax: 2 * MIB })
+    await stream.alter({ recordBytesMax: 2 * MIB })
     await stream.append(value.subarray(0, 2 * MIB))
     expect(await failureOf(stream.append(value.subarray(0, 2 * MIB + 1)))).to.include({ limit: 2 * MIB })
-    expect(await failureOf(stream.alter({ blockBytesMax: MIB }))).to.be.instanceOf(InvalidDescriptorError)
+    expect(await failureOf(stream.alter({ recordBytesMax: MIB }))).to.be.instanceOf(InvalidDescriptorError)
   })
 
   it('is written by a transaction to a table, found by its key, proven, and copied as a dead letter', async () => {
@@ -89,13 +89,13 @@ describe('a record of 8 MiB', () => {
     })
     const found = (await stream.table().get('large'))!
     const file = encodeProof(await stream.prove(found.token))
-    const { blocks } = await verifyProofFile(file, verifySignature, { stream: stream.id })
-    expect([digestOf(found.record().value), digestOf(blocks[0]!.data.subarray(-value.length))])
+    const { records: blocks } = await verifyProofFile(file, verifySignature, { stream: stream.id })
+    expect([digestOf(found.parts().value), digestOf(blocks[0]!.data.subarray(-value.length))])
       .to.deep.equal([DIGEST, DIGEST])
 
     const stop = new AbortController()
     const consuming = stream.group('strict', { from: 'start', maxDeliveries: 1, deadLetters: 'documents.dead' })
-      .consume(({ block }) => {
+      .consume(({ record: block }) => {
         expect(block.data.length).to.be.below(MIB)
       }, { onError: () => {}, signal: stop.signal })
     const copied = await eventually('the dead letter is copied', async () => {
@@ -129,7 +129,7 @@ describe('a record of 8 MiB', () => {
       const configEntries = [{ name: 'max.message.bytes', value }]
       const resources = [{ type: kafkajs.ConfigResourceTypes.TOPIC, name: 'limited', configEntries }]
       await admin.alterConfigs({ validateOnly: false, resources })
-      return (await stream.info()).settings.blockBytesMax
+      return (await stream.info()).settings.recordBytesMax
     }
     try {
       await admin.connect()
@@ -183,7 +183,7 @@ describe('a record of 8 MiB', () => {
         const all = await collect((await client.openStream(topic)).stream({ fresh: true }))
         return all.length === 4 ? all : undefined
       })
-      expect(blocks.map(block => digestOf(block.record().value)))
+      expect(blocks.map(block => digestOf(block.parts().value)))
         .to.deep.equal([...messages.map(message => digestOf(Buffer.from(message.value))), DIGEST])
       expect(blocks.slice(0, 3).map(({ height }) => height - Number(sent!.baseOffset))).to.deep.equal([0, 1, 2])
     } finally {

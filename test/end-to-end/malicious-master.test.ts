@@ -23,13 +23,13 @@ import { join } from 'node:path'
 import { collect } from '../client/support.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { VirtualCluster } from '../cluster/virtual-cluster.js'
-import { asStored } from '../../src/client/write/block-data.js'
+import { asStored } from '../../src/client/write/record-input.js'
 import type {
   AuthorOptions,
   Client,
   NodeConnector,
   Stream,
-  StreamBlock,
+  StreamRecord,
   StreamSettings
 } from '../../src/api/surface.js'
 
@@ -37,7 +37,7 @@ import type {
 const GROUP_ORDER = 2n ** 252n + 27742317777372353535851937790883648493n
 const HOUR_MS = 3_600_000
 
-function textsOf (blocks: readonly StreamBlock[]): string[] {
+function textsOf (blocks: readonly StreamRecord[]): string[] {
   return blocks.map(block => block.text())
 }
 
@@ -92,12 +92,12 @@ describe('a malicious master', () => {
     return await (await cluster.connect()).openStream(name)
   }
 
-  async function pay (stream: Stream, value: string, key = 'ada'): Promise<StreamBlock> {
+  async function pay (stream: Stream, value: string, key = 'ada'): Promise<StreamRecord> {
     return await stream.fetch((await stream.append({ key, value })).token)
   }
 
   /** Makes the master commit records. With `as`, they continue the sequences of that block's producer. */
-  async function inject ({ id }: Stream, records: readonly Uint8Array[], as?: StreamBlock): Promise<void> {
+  async function inject ({ id }: Stream, records: readonly Uint8Array[], as?: StreamRecord): Promise<void> {
     const builder = new FrameBuilder(as == null ? {} : { producer: as.producer, sequence: as.sequence + 1 })
     records.forEach(data => builder.add(data))
     const request = { stream: id, frame: builder.finish(), follows: as?.sequence ?? 0, producerName: '' }
@@ -120,7 +120,7 @@ describe('a malicious master', () => {
     }
   }
 
-  async function verdictsOf (read: (options: AuthorOptions) => AsyncIterable<StreamBlock>): Promise<string[]> {
+  async function verdictsOf (read: (options: AuthorOptions) => AsyncIterable<StreamRecord>): Promise<string[]> {
     const verdicts: string[] = []
     for await (const block of read({ authors, onRejected: ({ reason }) => verdicts.push(reason) })) {
       verdicts.push(block.text())
@@ -134,7 +134,7 @@ describe('a malicious master', () => {
     const quiet = (): AuthorOptions => ({ authors, onRejected: () => {} })
     let whole: Stream
     let stream: Stream
-    let blocks: StreamBlock[]
+    let blocks: StreamRecord[]
     /** the text of each block, or the reason for its rejection */
     let expected: string[]
 
@@ -181,7 +181,7 @@ describe('a malicious master', () => {
 
     it('deceives a reader without authors, and passes the verification of the chain', async () => {
       expect(textsOf(blocks)).to.have.length(20).and.include.members(['pay the master', 'pay 1000', 'other stream'])
-      expect((await stream.verify()).blocks.data).to.equal(20)
+      expect((await stream.verify()).entries.data).to.equal(20)
     })
 
     it('gets none of them to a reader with authors, wherever that reader starts', async () => {
@@ -222,9 +222,9 @@ describe('a malicious master', () => {
         )
         await groups[0]!.create()
         const consuming = groups.map(async group =>
-          await group.consume(({ block }) => void handled.push(block.text()), { signal: stop.signal })
+          await group.consume(({ record: block }) => void handled.push(block.text()), { signal: stop.signal })
         )
-        await eventually('all is done', async () => handled.length > 3 && (await groups[0]!.info()).lagBlocks === 0)
+        await eventually('all is done', async () => handled.length > 3 && (await groups[0]!.info()).lagRecords === 0)
         stop.abort()
         await Promise.all(consuming)
 
@@ -289,7 +289,7 @@ describe('a malicious master', () => {
 
     it('gets none of them through a pipeline, which signs its own results', async () => {
       const target = await create()
-      const map = ({ data }: StreamBlock): Uint8Array => data
+      const map = ({ data }: StreamRecord): Uint8Array => data
       await whole.lock()
       await whole.pipe(target, { name: 'copy', map, ...quiet() })
 

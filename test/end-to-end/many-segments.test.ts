@@ -2,7 +2,7 @@ import { expect } from 'chai'
 import { eventually } from '../cluster/eventually.js'
 import { expectLines, lineOf, numberOf, writeLines } from '../cluster/lines.js'
 import { VirtualCluster } from '../cluster/virtual-cluster.js'
-import type { Client, Stream, StreamBlock, StreamInfo } from '../../src/api/surface.js'
+import type { Client, Stream, StreamRecord, StreamInfo } from '../../src/api/surface.js'
 
 const LINES = 6_000
 const SEGMENT_BYTES = 64 * 1024
@@ -12,7 +12,7 @@ describe('a stream of many segments', () => {
   let client: Client
   let stream: Stream
   let info: StreamInfo
-  let blocks: StreamBlock[]
+  let blocks: StreamRecord[]
 
   before(async () => {
     cluster = await VirtualCluster.start(4)
@@ -87,6 +87,6 @@ describe('a stream of many segments', () => {
     const { end } = await stream.tail()
 
     expect(result).to.include({ from: 0, to: end, genesis: true, segments: info.segments.length })
-    expect(result.blocks).to.deep.include({ data: LINES, seal: info.segments.length - 1 })
+    expect(result.entries).to.deep.include({ data: LINES, seal: info.segments.length - 1 })
   })
 })

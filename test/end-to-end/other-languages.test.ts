@@ -27,10 +27,10 @@ const FOLDER = dirname(VECTORS_FILE)
 /** Answers all vectors in one process. */
 const ANSWER_IN_PYTHON = `
 import json
-from verify import InvalidProof, to_json, verify
+from verify import InvalidProof, to_json, verify_blocks
 def answer(vector):
     try:
-        return to_json(verify(vector['proof'], vector['stream'], vector['recoveries']))
+        return to_json(verify_blocks(vector['proof'], vector['stream'], vector['recoveries']))
     except InvalidProof:
         return 'invalid'
 print(json.dumps([answer(vector) for vector in json.load(open('vectors.json', encoding='utf-8'))]))`
@@ -118,7 +118,7 @@ describe('the proofs that Kafka clients get', () => {
       return errorCode!
     }
     const file = configs!.toSorted((a, b) => a.name! < b.name! ? -1 : 1).map(({ value }) => value).join('')
-    const { blocks } = await verifyProofFile(file, verifySignature, { stream: id })
+    const { records: blocks } = await verifyProofFile(file, verifySignature, { stream: id })
     expect(blocks.map(({ height }) => height)).to.deep.equal([offset])
 
     return toText(decodeRecord(blocks[0]!.data).value!)
@@ -171,7 +171,7 @@ describe('the proofs that Kafka clients get', () => {
   })
 
   it('have hundreds of pieces for a value of 8 MiB in a packed segment', async () => {
-    const stream = await create('large', { compression: 'zstd', blockBytesMax: LARGE_BLOCK_BYTES_MAX })
+    const stream = await create('large', { compression: 'zstd', recordBytesMax: LARGE_BLOCK_BYTES_MAX })
     const value = 'x'.repeat(8 * 1024 * 1024)
     const { height } = await stream.append({ value })
     await stream.alter({ compression: 'none' })
@@ -204,7 +204,7 @@ describe('the proofs that Kafka clients get', () => {
     expect(await produce(other)).to.contain('INVALID_RECORD')
     expect(await produce(stream)).to.equal('wrote offset 0\n')
     const [block] = await stream.poll({ authors: [author] })
-    await other.append(block!.record())
+    await other.append(block!.parts())
     expect([block!.author, await authorIn(stream), await authorIn(other)]).to.deep.equal([author, author, undefined])
   })
 })

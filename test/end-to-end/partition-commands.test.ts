@@ -111,7 +111,7 @@ describe('the commands, for a stream with partitions', () => {
       .to.deep.equal(['verified visits/0: 1', 'verified visits/1: 2', 'verified visits/2: 2'])
     await writeFile(join(cluster.dir, 'proof.json'), await catenary(`prove visits ${tokens[4]}`))
     const { stream: id } = JSON.parse(await catenary('stream info visits --json')) as { stream: string }
-    expect(await catenary(`verify-proof proof.json --stream ${id}`)).to.contain('is valid: 1 block of visits/2')
+    expect(await catenary(`verify-proof proof.json --stream ${id}`)).to.contain('is valid: 1 record of visits/2')
     expect((await run(`stream erase visits ${tokens[0]} ${tokens[1]}`)).stderr.match(/1 record of \S+/g))
       .to.deep.equal(['1 record of visits/1', '1 record of visits/2'])
 
@@ -159,7 +159,7 @@ describe('the commands, for a stream with partitions', () => {
   it('name the first of several partitions as they do the others', async () => {
     await fill('legs')
 
-    expect([...new Set((await catenary('status --shards')).match(/^legs\S*/gm))]).to.deep.equal([
+    expect([...new Set((await catenary('status --copies')).match(/^legs\S*/gm))]).to.deep.equal([
       'legs/0',
       'legs/1',
       'legs/2'
@@ -230,7 +230,7 @@ describe('the commands, for a stream with partitions', () => {
     expect((await run('pipe sales ledger --name all')).stderr).to.match(/below position 0:\d+,1:\d+,2:\d+ processed/)
     expect(await linesOf('read ledger')).to.deep.equal([...'12345'])
     expect((await catenary('pipeline list ledger')).match(/^all +\d +stopped/gm)).to.have.length(3)
-    expect(await catenary('pipeline verify ledger all')).to.contain('verified 5 blocks')
+    expect(await catenary('pipeline verify ledger all')).to.contain('verified 5 records')
     await catenary('pipeline delete ledger all')
     expect(await catenary('pipeline list ledger')).to.contain('no pipelines')
   })

@@ -67,7 +67,7 @@ describe('partitions in a closed cluster', () => {
     })
     await operator.createStream('dead', { content: 'records', replication: 1 })
     const handled: string[] = []
-    await (await client.openStream('orders')).group('billing', { deadLetters: 'dead' }).consume(({ block }) => {
+    await (await client.openStream('orders')).group('billing', { deadLetters: 'dead' }).consume(({ record: block }) => {
       handled.push(block.text())
     })
 

@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { systemClock } from '../../src/base/clock.js'
 import {
-  BlockNotFoundError,
+  RecordNotFoundError,
   InvalidArgumentError,
   PartitionsChangedError,
   StreamLockedError,
@@ -14,7 +14,7 @@ import { verifySignature } from '../../src/transport/signatures.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { byKey, collect, records } from '../cluster/keyed-records.js'
 import { VirtualCluster } from '../cluster/virtual-cluster.js'
-import type { Client, Delivery, Position, Read, Stream, StreamBlock, StreamSettings } from '../../src/api/surface.js'
+import type { Client, Delivery, Position, Read, Stream, StreamRecord, StreamSettings } from '../../src/api/surface.js'
 
 describe('a stream with partitions', () => {
   let cluster: VirtualCluster
@@ -100,7 +100,7 @@ describe('a stream with partitions', () => {
 
       expect(byKey(blocks)).to.deep.equal(byKey(records(0, 500)))
       expect(blocks.map(({ partition }) => partition)).to.deep.equal(
-        blocks.map(block => partitionOfKey(block.record().key!, 4))
+        blocks.map(block => partitionOfKey(block.parts().key!, 4))
       )
     })
 
@@ -122,7 +122,7 @@ describe('a stream with partitions', () => {
       for (const proof of [await orders.prove(token), await orders.prove(appended)]) {
         await verifyProof(proof, verifySignature, { stream: orders.partitions[2]!.id })
       }
-      expect(await failureOf((await create(2)).fetch(token))).to.be.instanceOf(BlockNotFoundError)
+      expect(await failureOf((await create(2)).fetch(token))).to.be.instanceOf(RecordNotFoundError)
       expect(await failureOf(orders.append({ value: 'two' }, { partition: 2, expectTail: 'empty' })))
         .to.be.instanceOf(TailMismatchError)
       expect(await orders.append({ value: 'two' }, { partition: 2, expectTail: token })).to.include({ height: 1 })
@@ -250,7 +250,7 @@ describe('a stream with partitions', () => {
       )
       const erasures = await orders.erase([blocks[0]!, blocks[1]!.token, blocks[2]!.token])
 
-      expect(erasures.map(({ partition, blocks }) => [partition, blocks])).to.deep.equal([[0, 1], [2, 2]])
+      expect(erasures.map(({ partition, records: blocks }) => [partition, blocks])).to.deep.equal([[0, 1], [2, 2]])
     })
   })
 
@@ -342,9 +342,9 @@ describe('a stream with partitions', () => {
       const orders = await create(4)
       await write(orders, 0, 200)
       await orders.lock()
-      const handled: StreamBlock[] = []
+      const handled: StreamRecord[] = []
       let [running, most] = [0, 0]
-      await orders.group('billing', { order: 'key', from: 'start' }).consume(async ({ block }) => {
+      await orders.group('billing', { order: 'key', from: 'start' }).consume(async ({ record: block }) => {
         most = Math.max(most, ++running)
         await new Promise(resolve => setImmediate(resolve))
         handled.push(block)
@@ -353,16 +353,16 @@ describe('a stream with partitions', () => {
 
       expect(byKey(handled)).to.deep.equal(byKey(records(0, 200)))
       expect(most).to.equal(2)
-      expect(await orders.group('billing').info()).to.include({ lagBlocks: 0, floor: await orders.positionOf('end') })
+      expect(await orders.group('billing').info()).to.include({ lagRecords: 0, floor: await orders.positionOf('end') })
     })
 
     it('divides the partitions among its consumers, and takes over those of one that leaves', async () => {
       const orders = await create(5)
       const group = orders.group('billing', { order: 'key' })
       await group.create()
-      const handled: StreamBlock[] = []
+      const handled: StreamRecord[] = []
       const stops = [orders, await admin.openStream(orders.name)].map(
-        stream => consume(stream, ({ block }) => handled.push(block))
+        stream => consume(stream, ({ record: block }) => handled.push(block))
       )
       await eventually('each serves its share', async () => {
         return (await group.info()).partitions.map(({ members }) => members).join() === '2,1,1,1,1'
@@ -383,8 +383,8 @@ describe('a stream with partitions', () => {
       await write(orders, 20, 200)
       await grow(orders, 5)
       await write(orders, 200, 400)
-      const handled: StreamBlock[] = []
-      const stop = consume(orders, ({ block }) => handled.push(block))
+      const handled: StreamRecord[] = []
+      const stop = consume(orders, ({ record: block }) => handled.push(block))
       await eventually('all is handled', () => handled.length >= 380)
       await stop()
 
@@ -399,7 +399,7 @@ describe('a stream with partitions', () => {
       const sizes: number[] = []
       await group.consumeBatch(batch => {
         sizes.push(batch.length)
-        if (batch.some(({ block }) => block.partition === 1)) {
+        if (batch.some(({ record: block }) => block.partition === 1)) {
           throw new Error('poisoned')
         }
       }, { size: 3, waitMs: 30_000, mixPartitions: true, onError: () => {} })
@@ -426,10 +426,10 @@ describe('a stream with partitions', () => {
       const group = orders.group('billing', { from: '0:2,1:1' })
       const first = (await group.next())!
       await first.ack()
-      expect(first.block).to.include({ partition: 1, height: 1 })
+      expect(first.record).to.include({ partition: 1, height: 1 })
 
       expect(await group.reset('0:1,1:2')).to.equal('0:1,1:2')
-      expect((await group.next())!.block).to.include({ partition: 0, height: 1 })
+      expect((await group.next())!.record).to.include({ partition: 0, height: 1 })
       await group.close()
       await group.delete()
     })
@@ -438,7 +438,7 @@ describe('a stream with partitions', () => {
   describe('that begins with one', () => {
     it('goes on writing, following, consuming and piping when it gets more', async () => {
       const [orders, copy] = [await create(1), await create(1)]
-      const [followed, consumed]: [StreamBlock[], StreamBlock[]] = [[], []]
+      const [followed, consumed]: [StreamRecord[], StreamRecord[]] = [[], []]
       const writer = orders.writer()
       const running = Promise.all([
         (async () => {
@@ -446,7 +446,7 @@ describe('a stream with partitions', () => {
             followed.push(block)
           }
         })(),
-        orders.group('billing', { from: 'start', order: 'key' }).consume(({ block }) => {
+        orders.group('billing', { from: 'start', order: 'key' }).consume(({ record: block }) => {
           consumed.push(block)
         }),
         orders.pipe(copy, { name: 'copy' })
@@ -506,7 +506,7 @@ describe('a stream with partitions', () => {
       })
       const values: number[] = []
       for (let from: Position = 'start'; values.length < 14;) {
-        const read: Read<StreamBlock> = prices.stream({ from, limit: 5 })
+        const read: Read<StreamRecord> = prices.stream({ from, limit: 5 })
         values.push(...(await collect(read)).map(block => Number(block.text())))
         from = read.position!
       }
@@ -551,11 +551,11 @@ describe('a stream with partitions', () => {
 
     it('routes the results by key, once each and in order, while its source grows', async () => {
       const [source, target] = [await create(2), await create(2)]
-      const map = async (block: StreamBlock): Promise<{ key: Uint8Array, value: string }> => {
+      const map = async (block: StreamRecord): Promise<{ key: Uint8Array, value: string }> => {
         if (block.partition === 0) {
           await new Promise(resolve => setImmediate(resolve)) // the others would overtake it
         }
-        return { key: block.record().key!, value: block.text() }
+        return { key: block.parts().key!, value: block.text() }
       }
       await write(source, 0, 300)
       const piping = source.pipe(target, { name: 'mapped', map })
@@ -618,7 +618,7 @@ describe('a stream with partitions', () => {
       const [source, target] = [await create(4), await create(4)]
       const mapped: string[] = []
       const stopping = new AbortController()
-      const map = (block: StreamBlock): { key: string, value: string } => {
+      const map = (block: StreamRecord): { key: string, value: string } => {
         mapped.push(block.text())
         return { key: systemClock.randomHex(16), value: block.text() }
       }
@@ -646,7 +646,7 @@ describe('a stream with partitions', () => {
       await source.pipe(target, { name: 'copy' })
       await target.erasures.gone()
 
-      expect((await source.copies()).pipelines.map(({ target }) => target)).to.have.members(
+      expect((await source.derived()).pipelines.map(({ target }) => target)).to.have.members(
         target.partitions.map(({ id }) => id)
       )
       expect(byKey(await collect(target.stream()))).to.deep.equal(byKey(records(10, 30)))

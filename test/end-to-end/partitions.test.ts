@@ -150,7 +150,7 @@ describe('partitions on nodes', () => {
       return result
     }
     expect(await append(1, 2)).to.equal('written')
-    expect(await append(2, 3)).to.equal('A frame for fenced/1 was routed by 3 partitions, but the stream has 2')
+    expect(await append(2, 3)).to.equal('A batch for fenced/1 was routed by 3 partitions, but the stream has 2')
 
     await grow('fenced', 3)
     for (const id of [first!, second!]) {
@@ -187,7 +187,7 @@ describe('partitions on nodes', () => {
       [first!, added!, second!].map(async id => (await open(id)).group('g', { order: 'key' }))
     )
     const consume = async (group: Group): Promise<unknown> =>
-      await group.consume(({ block }) => {
+      await group.consume(({ record: block }) => {
         handled.push(block.text())
       }, { signal: stop.signal }).catch((err: unknown) => err)
     const members = groups.slice(0, 2).map(consume)
@@ -198,7 +198,7 @@ describe('partitions on nodes', () => {
         return (await calls.groupInfo(master!, stream, giveUpSignal()).catch(() => undefined))?.barrier
       })
       expect(barrier).to.equal(
-        'it waits until ordered/1 is done with the blocks from before the stream got 3 partitions'
+        'it waits until ordered/1 is done with the records from before the stream got 3 partitions'
       )
     }
     expect(handled).to.deep.equal([])

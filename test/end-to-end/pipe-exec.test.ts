@@ -127,7 +127,7 @@ describe('--exec', () => {
 
     const records: string[] = []
     for await (const block of loud.stream()) {
-      const { key, headers, value } = block.record()
+      const { key, headers, value } = block.parts()
       records.push(
         [key, ...headers.map(({ value }) => value), value].map(part =>
           part == null ? 'none' : Buffer.from(part).toString()

@@ -5,9 +5,9 @@ import { BLOCK_BYTES_MAX, pipelineStreamName, PRODUCERS_MAX } from '../../src/ch
 import { eventually } from '../cluster/eventually.js'
 import { VirtualCluster } from '../cluster/virtual-cluster.js'
 import { decodePipelineCheckpoint } from '../../src/features/pipelines/client/checkpoint.js'
-import type { Client, PipeOptions, Stream, StreamBlock } from '../../src/api/surface.js'
+import type { Client, PipeOptions, Stream, StreamRecord } from '../../src/api/surface.js'
 
-const text = ({ data }: StreamBlock): string => Buffer.from(data).toString()
+const text = ({ data }: StreamRecord): string => Buffer.from(data).toString()
 
 describe('a pipeline', () => {
   let cluster: VirtualCluster
@@ -57,7 +57,7 @@ describe('a pipeline', () => {
     const isOdd = (n: number): boolean => n % 2 === 1
     const options = {
       name: 'doubles',
-      map: (block: StreamBlock) => isOdd(Number(text(block))) ? `${Number(text(block)) * 2}` : undefined
+      map: (block: StreamRecord) => isOdd(Number(text(block))) ? `${Number(text(block)) * 2}` : undefined
     }
     await write(source, 0, 500)
     await pipeUntil(source, target, 250, options)
@@ -85,7 +85,7 @@ describe('a pipeline', () => {
     const source = await client.createStream('e', { content: 'bytes' })
     const target = await client.createStream('f', { content: 'bytes' })
     await write(source, 0, 10)
-    const map = (block: StreamBlock): string => {
+    const map = (block: StreamRecord): string => {
       if (text(block) === '7') {
         throw new Error('not seven')
       }
@@ -120,7 +120,7 @@ describe('a pipeline', () => {
     const source = await client.createStream('l', { content: 'bytes' })
     const target = await client.createStream('m', { content: 'bytes' })
     const looked: number[] = []
-    const map = (block: StreamBlock): undefined => {
+    const map = (block: StreamRecord): undefined => {
       looked.push(Number(text(block)))
     }
     await write(source, 0, 50)
@@ -202,7 +202,7 @@ describe('a pipeline', () => {
     const source = await client.createStream('t', { content: 'bytes' })
     const target = await client.createStream('u', { content: 'bytes' })
     const mapped: number[] = []
-    const map = async (block: StreamBlock): Promise<Uint8Array> => {
+    const map = async (block: StreamRecord): Promise<Uint8Array> => {
       mapped.push(block.height)
       await cluster.sleep(10)
       return block.data
@@ -289,7 +289,7 @@ describe('a pipeline', () => {
       blocks: 5,
       leftOut: 0,
       notCheckable: 0,
-      ofLostBlocks: 0,
+      ofLostRecords: 0,
       erased: 0,
       isMapChecked: true
     })

@@ -141,7 +141,7 @@ async function readByCommand ({ cluster }: Site, args: readonly string[]): Promi
 const HTTP_ERRORS: Readonly<Record<string, string>> = {
   '410 CATENARY_TRIMMED': 'Trimmed',
   '410 CATENARY_COMPACTED': 'Compacted',
-  '410 CATENARY_LOST_BLOCKS': 'LostBlocks'
+  '410 CATENARY_LOST_RECORDS': 'LostRecords'
 }
 
 interface Shape {
@@ -196,7 +196,7 @@ const SHAPES: Readonly<Record<string, Shape>> = {
       await site.write(4)
     },
     marked: [1, 5, 6],
-    errors: { 5: { height: 'LostBlocks', token: 'LostBlocks', position: 'LostBlocks' } }
+    errors: { 5: { height: 'LostRecords', token: 'LostRecords', position: 'LostRecords' } }
   }
 }
 
@@ -294,7 +294,7 @@ describe('a position', () => {
       for (
         const [name, reading] of Object.entries(READINGS).filter(([, { isPartitioned }]) => isPartitioned !== true)
       ) {
-        expect(await outcomeOf(site, reading, 'from', site.marks.single[5]!.height), name).to.equal('LostBlocks')
+        expect(await outcomeOf(site, reading, 'from', site.marks.single[5]!.height), name).to.equal('LostRecords')
       }
     })
 
@@ -439,7 +439,7 @@ describe('a position', () => {
 
       expect(await warning).to.have.nested.property('[0].message').that.contains('ignores the option from')
       await group.reset(position)
-      expect((await group.next())!.block.text()).to.equal(`${site.remaining.at(-1)}`)
+      expect((await group.next())!.record.text()).to.equal(`${site.remaining.at(-1)}`)
       await group.close()
     })
 
@@ -447,7 +447,7 @@ describe('a position', () => {
       const unknown = `${site.single.id}.${site.single.id}`
 
       for (const start of [['--from', '0'], ['--from', '2000-01-01'], ['--last', '2']]) {
-        expect(await readByCommand(site, [...start, '--until', unknown]), start.join(' ')).to.equal('BlockNotFound')
+        expect(await readByCommand(site, [...start, '--until', unknown]), start.join(' ')).to.equal('RecordNotFound')
       }
     })
 

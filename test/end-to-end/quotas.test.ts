@@ -9,7 +9,7 @@ import type { Client } from '../../src/api/surface.js'
 const KIB = 1024
 
 describe('a quota', () => {
-  const small = { segmentBytes: 64 * KIB, frameBytesMax: 4 * KIB, replication: 3 }
+  const small = { segmentBytes: 64 * KIB, batchBytesMax: 4 * KIB, replication: 3 }
   let cluster: VirtualCluster
   let operator: Client
   let alice: Client
@@ -70,7 +70,7 @@ describe('a quota', () => {
       subject: alice.peerId,
       rights: ['create'],
       streams: 'one.*',
-      quota: { roomBytes: small.segmentBytes * small.replication }
+      quota: { diskSpaceBytes: small.segmentBytes * small.replication }
     })
     const stream = await alice.createStream('one.a', { content: 'bytes', ...small })
     await stream.append('first')
@@ -82,7 +82,12 @@ describe('a quota', () => {
 
   it('of storage stops the writers of streams that would grow, and no others', async () => {
     const roomBytes = 5 * small.segmentBytes * small.replication
-    await operator.access.grant({ subject: alice.peerId, rights: ['create'], streams: 'room.*', quota: { roomBytes } })
+    await operator.access.grant({
+      subject: alice.peerId,
+      rights: ['create'],
+      streams: 'room.*',
+      quota: { diskSpaceBytes: roomBytes }
+    })
     const [stream, other] = await Promise.all([
       alice.createStream('room.a', { content: 'bytes', ...small }),
       bob.createStream('bob.room', { content: 'bytes', ...small })
@@ -98,7 +103,11 @@ describe('a quota', () => {
     }
 
     const [over] = await Promise.all([failureOf(writeTo(stream)), writeTo(other)])
-    expect(over).to.be.instanceOf(QuotaError).that.includes({ what: 'room', limit: roomBytes, subject: alice.peerId })
+    expect(over).to.be.instanceOf(QuotaError).that.includes({
+      what: 'disk space',
+      limit: roomBytes,
+      subject: alice.peerId
+    })
     expect((await stream.info()).segments.length).to.be.within(4, 5)
     expect(await failureOf(alice.createStream('room.b', { content: 'bytes', ...small }))).to.be.instanceOf(QuotaError)
 
@@ -113,7 +122,7 @@ describe('a quota', () => {
       subject: alice.peerId,
       rights: ['create'],
       streams: 'room.*',
-      quota: { roomBytes: 2 * roomBytes }
+      quota: { diskSpaceBytes: 2 * roomBytes }
     })
     await stream.append('goes on')
   })
@@ -123,7 +132,7 @@ describe('a quota', () => {
       subject: alice.peerId,
       rights: ['create'],
       streams: 'tight.*',
-      quota: { roomBytes: 3 * small.segmentBytes * small.replication }
+      quota: { diskSpaceBytes: 3 * small.segmentBytes * small.replication }
     })
     const stream = await alice.createStream('tight.a', { content: 'bytes', ...small })
     const fill = async (): Promise<void> => {

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import {
-  BlockNotFoundError,
+  RecordNotFoundError,
   InvalidArgumentError,
   InvalidDescriptorError,
   NotErasableError,
@@ -113,7 +113,7 @@ describe('a refused command', () => {
     await create('archived')
     const catalog = await client.openStream('catalog')
     const { end } = await catalog.tail()
-    const { code } = await run('stream alter archived --no-archiving --frame-size 1KiB')
+    const { code } = await run('stream alter archived --no-archiving --batch-size 1KiB')
 
     expect(code).to.equal(1)
     expect(await catalog.tail()).to.include({ end })
@@ -154,7 +154,7 @@ describe('a refused command', () => {
     const { floor } = await group.info()
 
     expect(await refusalOf(stream, async () => stream.trim({ before: '0:2,1:99' }))).to.be.instanceOf(
-      BlockNotFoundError
+      RecordNotFoundError
     )
     expect(await refusalOf(stream, async () => stream.compact())).to.be.instanceOf(InvalidArgumentError)
     expect(await refusalOf(stream, async () => stream.erase(blocks))).to.be.instanceOf(NotErasableError)
@@ -181,7 +181,7 @@ describe('a refused command', () => {
 
   it('leaves nothing hidden: stream info shows a setting that only the first partition has', async () => {
     const stream = await create('larger-first')
-    await stream.partitions[0]!.alter({ blockBytesMax: 2 * 1024 * 1024 })
+    await stream.partitions[0]!.alter({ recordBytesMax: 2 * 1024 * 1024 })
 
     expect((await run('stream info larger-first')).stdout).to.contain('partition 1 differs: block size default')
   })

@@ -78,7 +78,7 @@ describe('a removed stream', () => {
   })
 
   it('is deleted on all nodes after its grace period, also on one that was away', async () => {
-    const gone = await alice.createStream('gone', { content: 'bytes', segmentBytes: 64 * 1024, frameBytesMax: 4096 })
+    const gone = await alice.createStream('gone', { content: 'bytes', segmentBytes: 64 * 1024, batchBytesMax: 4096 })
     const writer = gone.writer()
     for (let block = 0; block < 150; block++) {
       writer.write(Buffer.alloc(1024))

@@ -41,7 +41,7 @@ async function lettersIn (stream: Stream, count: number): Promise<Array<Record<s
     bytes == null ? undefined : Buffer.from(bytes).toString()
 
   return (await collect(stream.stream())).map(block => {
-    const { key, value, headers } = block.record()
+    const { key, value, headers } = block.parts()
     const named = Object.fromEntries(headers.map(({ name, value }) => [name, text(value)]))
     return { key: text(key), value: text(value), partition: `${block.partition}`, ...named }
   })
@@ -78,7 +78,7 @@ describe('a share group', () => {
       const batch = { firstOffset: 0, lastOffset: 2, acknowledgeTypes: [ACK.accept, ACK.release, ACK.reject] }
 
       expect(deliveriesOf(await member.fetch({}, [batch]))).to.equal('1:2')
-      expect(await native.info()).to.include({ lagBlocks: 1, deadLetters: 1 })
+      expect(await native.info()).to.include({ lagRecords: 1, deadLetters: 1 })
       await native.retry()
       expect(offsetsOf(await member.fetch())).to.deep.equal([2])
     })
@@ -150,7 +150,7 @@ describe('a share group', () => {
 
       expect((await member.fetch()).records.map(({ value }) => value)).to.deep.equal(['job-2', 'job-4'])
       await member.acknowledge('accept', [0, 2, 4])
-      expect(await native.info()).to.include({ lagBlocks: 0, lost: 1 })
+      expect(await native.info()).to.include({ lagRecords: 0, lost: 1 })
     })
 
     it('delivers nothing while an admin has paused the native group, and leaves it when it is idle', async () => {
@@ -416,7 +416,7 @@ describe('a share group', () => {
       expect(await member.acknowledge('reject', offsetsOf(await member.fetch()))).to.equal(KAFKA.none)
       expect(await member.acknowledge('reject', offsetsOf(await member.fetch()))).to.equal(KAFKA.kafkaStorageError)
       expect(offsetsOf(await member.fetch())).to.deep.equal([])
-      expect(await native.info()).to.include({ deadLetters: 500, lagBlocks: 1 })
+      expect(await native.info()).to.include({ deadLetters: 500, lagRecords: 1 })
 
       expect(await lettersIn(await site.deadLetterTopic('jobs.gone'), 500)).to.have.length(500)
       expect(offsetsOf(await member.fetch())).to.deep.equal([500])
@@ -600,14 +600,17 @@ describe('a share group', () => {
   })
 
   describe('with permissions and quotas', () => {
-    async function topicWithQuota (name: string, quota: { streams?: number, roomBytes?: number }): Promise<Stream> {
+    async function topicWithQuota (
+      name: string,
+      quota: { streams?: number, diskSpaceBytes?: number }
+    ): Promise<Stream> {
       const owner = await site.cluster.connect()
       await site.operator.access.grant({ subject: owner.peerId, rights: ['create'], streams: `${name}*`, quota })
 
       return await owner.createStream(name, { content: 'records', segmentBytes: 65_536 })
     }
 
-    for (const [what, quota] of [['streams', { streams: 1 }], ['room', { roomBytes: 2 ** 20 }]] as const) {
+    for (const [what, quota] of [['streams', { streams: 1 }], ['room', { diskSpaceBytes: 2 ** 20 }]] as const) {
       it(`tells a member that it doesn't fit into its topic's quota of ${what}`, async () => {
         const { name } = await topicWithQuota(`few-${what}`, quota)
         const { errorCode, errorMessage } = await heartbeat(await site.coordinator(name), name)
@@ -686,7 +689,7 @@ describe('a share group', () => {
       await member.fetch()
 
       expect(await member.acknowledge('accept', [0])).to.equal(KAFKA.none)
-      expect(await stream.group('plain').info()).to.include({ lagBlocks: 1 })
+      expect(await stream.group('plain').info()).to.include({ lagRecords: 1 })
     })
 
     it("has a name that no native group can take, whose records Kafka's clients could then settle", async () => {

@@ -20,7 +20,7 @@ import { VirtualCluster } from '../cluster/virtual-cluster.js'
 import { batchOfFrame, RawClient } from '../features/kafka/raw-client.js'
 import { connectToGateway, gatewayWithSockets } from '../simulation/node/sim-socket.js'
 import { DeadLetters } from '../../src/features/groups/client/dead-letters.js'
-import { asStored } from '../../src/client/write/block-data.js'
+import { asStored } from '../../src/client/write/record-input.js'
 import type { Client, Stream, StreamSettings } from '../../src/api/surface.js'
 
 function numbered (count: number): string[] {
@@ -230,7 +230,7 @@ describe('signed records', () => {
     const other = await (await cluster.connect()).openStream(stream.name)
     const record = { value: 'same' }
     const { token } = await other.append(record, { id: 'replica', sign: true })
-    const [, signature] = (await stream.fetch(token)).record().headers
+    const [, signature] = (await stream.fetch(token)).parts().headers
     await other.append(record, { id: 'unsigned' })
     await other.append({ ...record, headers: [['catenary-id', 'forged'], [signature!.name, signature!.value!]] })
 
@@ -297,7 +297,7 @@ describe('signed records', () => {
     const dead = await create()
     const { token } = await jobs.append({ value: 'first' }, { sign: true })
     await jobs.append({ value: 'forged' })
-    await jobs.append((await jobs.fetch(token)).record())
+    await jobs.append((await jobs.fetch(token)).parts())
     await jobs.append({ value: 'last' }, { sign: true })
     const careless = jobs.group('work', { from: 'start' })
     const rejecting = careless.consume(async delivery => await delivery.term('bad'))

@@ -45,7 +45,7 @@ describe('an ordered group whose position skips a fence', () => {
 
   function consume (partition: number): void {
     members.push(
-      groupOn(partition).consume(({ block }) => {
+      groupOn(partition).consume(({ record: block }) => {
         handled.push(block.text())
       }, { signal: stop.signal })
     )

@@ -18,7 +18,7 @@ import {
 import { fromText, verifyProof } from '../../src/chain/index.js'
 import { indexHashOf } from '../../src/storage/segments/key-pairs.js'
 import { keyTerm } from '../../src/chain/records/selector.js'
-import { Client, json, partitionOfKey, StreamBlock } from '../../src/api/surface.js'
+import { Client, json, partitionOfKey, StreamRecord } from '../../src/api/surface.js'
 import { verifySignature } from '../../src/transport/signatures.js'
 import { collect } from '../client/support.js'
 import { eventually, failureOf, refusalOf } from '../cluster/eventually.js'
@@ -220,7 +220,9 @@ describe('keys', () => {
 
       const apple = await table.get('apple', { proof: true })
       expect(apple!.toJSON()).to.deep.include({ token, value: '4', headers: [{ name: 'by', value: 'ada' }] })
-      expect((await verifyProof(apple!.proof, verifySignature)).blocks.map(block => block.token)).to.deep.equal([token])
+      expect((await verifyProof(apple!.proof, verifySignature)).records.map(block => block.token)).to.deep.equal([
+        token
+      ])
       expect((await table.get(''))?.text()).to.equal('')
       await table.delete('apple')
       expect(await table.get('apple')).to.equal(undefined)
@@ -378,7 +380,7 @@ describe('keys', () => {
       const stream = await create({ partitions: 2 })
       const table = stream.table()
       const outcome = async (call: Promise<unknown>): Promise<unknown> =>
-        await call.then(result => result instanceof StreamBlock ? result.text() : result, (err: Error) => err.name)
+        await call.then(result => result instanceof StreamRecord ? result.text() : result, (err: Error) => err.name)
       const written = async (call: Promise<unknown>): Promise<unknown> => await outcome(call.then(() => 'written'))
       const value = fromText('1')
       const calls: Array<readonly [Promise<unknown>, unknown]> = [
@@ -405,7 +407,7 @@ describe('keys', () => {
       const keys = Array.from({ length: 100 }, (_, index) => `key ${index}`)
       await Promise.all(keys.map(async (key, index) => await table.put(key, '', { ifAbsent: index % 10 === 0 })))
       for (const [index, partition] of stream.partitions.entries()) {
-        const all = (await collect(partition.stream())).map(block => Buffer.from(block.record().key!).toString())
+        const all = (await collect(partition.stream())).map(block => Buffer.from(block.parts().key!).toString())
         expect(all.filter(key => keys.includes(key)))
           .to.deep.equal(keys.filter(key => partitionOfKey(fromText(key), 2) === index))
       }
@@ -489,9 +491,9 @@ describe('keys', () => {
       await stream.alter({ erasable: false })
       await table.put('alan', '4')
       expect(await failureOf(stream.eraseKey('alan'))).to.be.instanceOf(NotErasableError)
-      expect((await stream.eraseKey('grace')).map(({ blocks }) => blocks)).to.deep.equal([0])
+      expect((await stream.eraseKey('grace')).map(({ records: blocks }) => blocks)).to.deep.equal([0])
 
-      expect((await stream.eraseKey('ada', { delayMs: 0 })).map(({ blocks }) => blocks)).to.deep.equal([2])
+      expect((await stream.eraseKey('ada', { delayMs: 0 })).map(({ records: blocks }) => blocks)).to.deep.equal([2])
       expect(await table.keys()).to.deep.equal(['alan'])
       await eventually(
         'only the tombstone is left',
@@ -508,7 +510,7 @@ describe('keys', () => {
         table.put('ada', 'new')
       ])
 
-      expect(erasures.map(({ blocks }) => blocks)).to.deep.equal([1])
+      expect(erasures.map(({ records: blocks }) => blocks)).to.deep.equal([1])
       expect((await table.get('ada'))?.text()).to.equal('new')
     })
 
@@ -519,7 +521,7 @@ describe('keys', () => {
       await stream.alter({ partitions: 2 })
       await stream.append({ key, value: '2' })
 
-      expect((await stream.eraseKey(key)).map(({ partition, blocks }) => [partition, blocks])).to.deep.equal([
+      expect((await stream.eraseKey(key)).map(({ partition, records: blocks }) => [partition, blocks])).to.deep.equal([
         [0, 1],
         [1, 1]
       ])

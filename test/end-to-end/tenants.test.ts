@@ -45,7 +45,7 @@ describe('a tenant', () => {
 
   /** Creates a stream under a quota of its own, which all names with this prefix share. */
   async function limited (name: string, settings: StreamSettings = {}): Promise<Stream> {
-    const quota = { roomBytes: ROOM_BYTES }
+    const quota = { diskSpaceBytes: ROOM_BYTES }
     await operator.access.grant({ subject: tenant.peerId, rights: ['create'], streams: `${name}*`, quota })
 
     return await tenant.createStream(name, { ...SMALL, ...settings })
@@ -70,7 +70,7 @@ describe('a tenant', () => {
         await write(count)
       }
     })())
-    expect(err).to.be.instanceOf(QuotaError).that.includes({ what: 'room', subject: tenant.peerId })
+    expect(err).to.be.instanceOf(QuotaError).that.includes({ what: 'disk space', subject: tenant.peerId })
 
     return count
   }
@@ -78,7 +78,7 @@ describe('a tenant', () => {
 
   before(async () => {
     ports = await freePorts(1)
-    cluster = await LocalCluster.start(1, { closed: true, kafkaPorts: ports, roomBytes: () => DISK_BYTES })
+    cluster = await LocalCluster.start(1, { closed: true, kafkaPorts: ports, diskSpaceBytes: () => DISK_BYTES })
     operator = await cluster.operator()
     tenant = await cluster.connect(undefined, { deadlineMs: 4_000 })
   })
@@ -185,7 +185,7 @@ describe('a tenant', () => {
   })
 
   it('gets no larger segment than its quota covers by filling one with transactions', async () => {
-    const quota = { roomBytes: 10 * KIB * KIB }
+    const quota = { diskSpaceBytes: 10 * KIB * KIB }
     await operator.access.grant({ subject: tenant.peerId, rights: ['create'], streams: 'wide', quota })
     const stream = await tenant.createStream('wide', { ...SMALL, segmentBytes: 2 * DISK_BYTES })
     const value = new Uint8Array(1_000_000)

@@ -169,7 +169,7 @@ describe('transactions', () => {
 
       const blocks = await collect(stream.stream({ fresh: true }))
       for (const key of keys) {
-        const values = blocks.filter(block => Buffer.from(block.record().key!).toString() === key)
+        const values = blocks.filter(block => Buffer.from(block.parts().key!).toString() === key)
         expect(values.map(block => Number(block.text()))).to.deep.equal([...Array(commits).keys()])
       }
     })
@@ -259,7 +259,7 @@ describe('transactions', () => {
       const results: unknown[] = []
 
       await group.consume(async delivery => {
-        if (delivery.block.height === 0) {
+        if (delivery.record.height === 0) {
           results.push(...await Promise.all(['a', 'b', 'c'].map(async value => await bill(delivery, value))))
           return
         }

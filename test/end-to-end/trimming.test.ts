@@ -4,7 +4,7 @@ import { InvalidArgumentError, StreamLockedError, TailMismatchError, TrimmedErro
 import { verifyProof, verifySignature } from '../../src/api/index.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { VirtualCluster } from '../cluster/virtual-cluster.js'
-import type { Client, Stream, StreamBlock } from '../../src/api/surface.js'
+import type { Client, Stream, StreamRecord } from '../../src/api/surface.js'
 
 const KiB = 1024
 const TRIM_DELAY_MS = 300
@@ -13,7 +13,7 @@ describe('trimming', () => {
   let cluster: VirtualCluster
   let client: Client
   let stream: Stream
-  const blocks: Array<Pick<StreamBlock, 'token' | 'height'>> = []
+  const blocks: Array<Pick<StreamRecord, 'token' | 'height'>> = []
 
   before(async () => {
     cluster = await VirtualCluster.start(3, { trimDelayMs: TRIM_DELAY_MS })
@@ -33,8 +33,8 @@ describe('trimming', () => {
     }
   }
 
-  const collect = async (options: Parameters<Stream['stream']>[0]): Promise<StreamBlock[]> => {
-    const found: StreamBlock[] = []
+  const collect = async (options: Parameters<Stream['stream']>[0]): Promise<StreamRecord[]> => {
+    const found: StreamRecord[] = []
     for await (const block of stream.stream(options)) {
       found.push(block)
     }

@@ -15,7 +15,7 @@ describe('monitoring a cluster', () => {
   let client: Client
 
   before(async () => {
-    cluster = await LocalCluster.start(3, { http: '0', kafkaPorts: await freePorts(3) })
+    cluster = await LocalCluster.start(3, { metrics: '0', kafkaPorts: await freePorts(3) })
     client = await cluster.connect()
   })
 
@@ -24,7 +24,9 @@ describe('monitoring a cluster', () => {
   })
 
   const scrape = async (): Promise<string[]> =>
-    Promise.all(cluster.file.nodes.map(async (_, index) => (await fetch(`${cluster.node(index).http}/metrics`)).text()))
+    Promise.all(
+      cluster.file.nodes.map(async (_, index) => (await fetch(`${cluster.node(index).metrics}/metrics`)).text())
+    )
   const sum = (texts: readonly string[], name: string): number =>
     texts.reduce(
       (sum, text) => sum + Number(new RegExp(`^${name.replaceAll(/[{}"]/g, '\\$&')} (\\S+)$`, 'm').exec(text)?.[1]),
@@ -37,7 +39,7 @@ describe('monitoring a cluster', () => {
     // its start
     const before = await eventually('a catalog that is at rest', async () => {
       const texts = await scrape()
-      return sum(texts, 'catenary_appended_blocks_total') === cluster.size + 1 && texts
+      return sum(texts, 'catenary_appended_records_total') === cluster.size + 1 && texts
     })
     await using writer = stream.writer()
     for (let index = 0; index < BLOCKS; index++) {
@@ -45,7 +47,7 @@ describe('monitoring a cluster', () => {
     }
     await writer.flush()
     const written = await scrape()
-    expect(sum(written, 'catenary_appended_blocks_total') - sum(before, 'catenary_appended_blocks_total')).to.equal(
+    expect(sum(written, 'catenary_appended_records_total') - sum(before, 'catenary_appended_records_total')).to.equal(
       BLOCKS
     )
     expect(sum(written, 'catenary_append_seconds_count')).to.be.above(sum(before, 'catenary_append_seconds_count'))
@@ -62,7 +64,7 @@ describe('monitoring a cluster', () => {
       }
       const read = await scrape()
       expect(blocks).to.equal(BLOCKS)
-      return sum(read, 'catenary_read_blocks_total') - sum(quiet, 'catenary_read_blocks_total') === blocks &&
+      return sum(read, 'catenary_read_records_total') - sum(quiet, 'catenary_read_records_total') === blocks &&
         sum(read, 'catenary_read_bytes_total') - sum(quiet, 'catenary_read_bytes_total') === bytes
     })
   })
@@ -103,20 +105,20 @@ describe('monitoring a cluster', () => {
   })
 
   it('reports when a node is ready, and what lacks a lost one', async () => {
-    await eventually('a node that is ready', async () => (await fetch(`${cluster.node(0).http}/readyz`)).ok)
-    const { http } = cluster.node(2)
+    await eventually('a node that is ready', async () => (await fetch(`${cluster.node(0).metrics}/readyz`)).ok)
+    const { metrics: http } = cluster.node(2)
     await cluster.stopNode(2)
 
     expect(await fetch(`${http}/livez`).then(() => 'there', () => 'gone')).to.equal('gone')
     await eventually('a member that is missed', async () => {
-      const text = await (await fetch(`${cluster.node(0).http}/metrics`)).text()
+      const text = await (await fetch(`${cluster.node(0).metrics}/metrics`)).text()
       return text.includes('catenary_members{connected="no"} 1')
     })
   })
 
   it('reports streams that can not be written to after the loss of a majority, even idle ones', async () => {
     const masterless = async (): Promise<string | undefined> =>
-      /^catenary_masterless_shards (\d+)$/m.exec(await (await fetch(`${cluster.node(0).http}/metrics`)).text())?.[1]
+      /^catenary_masterless_copies (\d+)$/m.exec(await (await fetch(`${cluster.node(0).metrics}/metrics`)).text())?.[1]
     await eventually('a master for each shard', async () => await masterless() === '0')
     await cluster.stopNode(1)
     await eventually('no master for any shard', async () => Number(await masterless()) > 10)

@@ -336,7 +336,7 @@ describe('a reader that names its zone', () => {
     const WAYS: Record<string, (stream: Stream, signal: AbortSignal) => Promise<unknown>> = {
       async 'a read' (stream, signal) {
         for await (const batch of stream.batches({ follow: true, signal })) {
-          received += [...batch.blocks()].length
+          received += [...batch.records()].length
         }
       },
       async 'a long poll' (stream, signal) {

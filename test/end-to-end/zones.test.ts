@@ -17,7 +17,7 @@ describe('the reports on copies and zones', () => {
 
   before(async () => {
     const zone = (index: number): string => ZONES[index]!
-    cluster = await LocalCluster.start(ZONES.length, { zone, repairDelayMs: 2_000, http: '127.0.0.1:0' })
+    cluster = await LocalCluster.start(ZONES.length, { zone, repairDelayMs: 2_000, metrics: '127.0.0.1:0' })
     operator = await cluster.operator()
   })
   after(async () => {
@@ -33,7 +33,9 @@ describe('the reports on copies and zones', () => {
   /** Adds up a series of the metrics over the nodes that run. */
   const metric = async (series: string): Promise<number> => {
     const nodes = [...ZONES.keys()].flatMap(index => cluster.node(index) ?? [])
-    const texts = await Promise.all(nodes.map(async ({ http }) => await (await fetch(`${http}/metrics`)).text()))
+    const texts = await Promise.all(
+      nodes.map(async ({ metrics: http }) => await (await fetch(`${http}/metrics`)).text())
+    )
     const lines = texts.flatMap(text => text.split('\n')).filter(line => line.startsWith(`${series} `))
     return lines.reduce((sum, line) => sum + Number(line.slice(series.length)), 0)
   }
@@ -80,13 +82,13 @@ describe('the reports on copies and zones', () => {
     const holder = cluster.indexOf((await stream.info()).segments[0]!.shards[0]!.peerId)
     const full = (holder + 1) % ZONES.length
     await cluster.stopNode(full)
-    await cluster.startNode(full, { roomBytes: MIB })
+    await cluster.startNode(full, { diskSpaceBytes: MIB })
 
     await stream.alter({ replication: 4 })
     await eventually('the status names the stream', async () => (await risks()).includes('- payments: 3 of 4; too few'))
     expect(await catenary('stream info payments')).to.include('(incomplete)')
     await eventually('the full node is not ready', async () => {
-      const response = await fetch(`${cluster.node(full).http}/readyz`)
+      const response = await fetch(`${cluster.node(full).metrics}/readyz`)
       return response.status === 503 && (await response.text()).includes('still to be copied here')
     })
   })

@@ -2,7 +2,7 @@
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import { expect } from 'chai'
-import { LostBlocksError } from '../../src/base/errors.js'
+import { LostRecordsError } from '../../src/base/errors.js'
 import { KAFKA } from '../../src/features/kafka/wire/errors.js'
 import { freePorts } from '../../src/node/start/free-ports.js'
 import { collect } from '../client/support.js'
@@ -54,7 +54,7 @@ describe('across the gap of a recovery', () => {
       source.pipe(target, { name: 'copy', signal }),
       group.consume(async delivery => {
         await delivery.ack()
-        handled.push(delivery.block.text())
+        handled.push(delivery.record.text())
       }, { signal, onError: () => {} })
     )
     const follower = source.stream({ follow: true, signal })
@@ -79,8 +79,8 @@ describe('across the gap of a recovery', () => {
   it('a follower and a writer learn that their blocks are lost', async () => {
     const lost = { recovery: recovery.id, cut: 0, resumeAt: recovery.resumeAt }
 
-    expect(await followed).to.be.instanceOf(LostBlocksError).and.include({ ...lost, token: undefined })
-    expect(await failureOf(writer.append('late'))).to.be.instanceOf(LostBlocksError).and.include({
+    expect(await followed).to.be.instanceOf(LostRecordsError).and.include({ ...lost, token: undefined })
+    expect(await failureOf(writer.append('late'))).to.be.instanceOf(LostRecordsError).and.include({
       ...lost,
       sequence: 0
     })
@@ -90,7 +90,7 @@ describe('across the gap of a recovery', () => {
     await eventually('it has the new blocks', () => handled.length >= 5)
 
     expect(handled.toSorted()).to.deep.equal([...NEW, ...OLD])
-    expect(await group.info()).to.include({ lagBlocks: 0, lost: 0, paused: '' })
+    expect(await group.info()).to.include({ lagRecords: 0, lost: 0, paused: '' })
   })
 
   it('a pipeline copies every new record once', async () => {

@@ -8,7 +8,7 @@ import { basename, join } from 'node:path'
 import { generateKeyPair } from '@libp2p/crypto/keys'
 import { expect } from 'chai'
 import { backup } from '../../src/features/backup/index.js'
-import { BlockNotFoundError, CatenaryError, ErasedError, NotAllowedError, QuotaError } from '../../src/base/errors.js'
+import { RecordNotFoundError, CatenaryError, ErasedError, NotAllowedError, QuotaError } from '../../src/base/errors.js'
 import { hashToId, parseToken } from '../../src/chain/index.js'
 import { overLibp2p } from '../../src/api/client-over-libp2p.js'
 import { KAFKA } from '../../src/features/kafka/wire/errors.js'
@@ -28,7 +28,7 @@ import { RawClient } from '../features/kafka/raw-client.js'
 import { onlyGiven } from '../../src/base/undefined-options.js'
 import type { Ed25519PrivateKey } from '@libp2p/interface'
 import type { Quota } from '../../src/chain/index.js'
-import type { AppendResult, Client, Stream, StreamBlock } from '../../src/api/surface.js'
+import type { AppendResult, Client, Stream, StreamRecord } from '../../src/api/surface.js'
 
 const SEGMENT_BYTES = 64 * 1024
 /** Each segment has 8 blocks, so that 2 are archived, one more is sealed, and the open one has 4. */
@@ -52,7 +52,7 @@ describe('a closed cluster with archived segments', () => {
   const appended = new Map<Stream, AppendResult[]>()
 
   const range = (from: number, to: number): number[] => Array.from({ length: to - from }, (_, at) => from + at)
-  const indexOf = (block: Pick<StreamBlock, 'text'>): number => Number(/^<\w+ (\d+)>/.exec(block.text())![1])
+  const indexOf = (block: Pick<StreamRecord, 'text'>): number => Number(/^<\w+ (\d+)>/.exec(block.text())![1])
   const indexesOf = async (name: string): Promise<number[]> =>
     (await collect((await operator.openStream(name)).stream({ fresh: true }))).map(indexOf)
   const append = async (stream: Stream, indexes: readonly number[]): Promise<AppendResult[]> => {
@@ -200,7 +200,7 @@ describe('a closed cluster with archived segments', () => {
     it('uses up its quota with a token that is missing, for which the node verifies a whole object', async () => {
       const key = await keyFor(single, TINY)
 
-      await expectFailure(read(key, `${tokenAt(9).split('.')[0]!}.${single.id}`), BlockNotFoundError)
+      await expectFailure(read(key, `${tokenAt(9).split('.')[0]!}.${single.id}`), RecordNotFoundError)
       await expectFailure(read(key, tokenAt(9)), QuotaError)
     })
 
@@ -292,7 +292,7 @@ describe('a closed cluster with archived segments', () => {
       expect(code, stderr).to.equal(1)
       expect(stderr).to.contain(`${orders.name} at the heights ${height}.`)
       expect(await filesWith(folder, secret)).to.have.length(1)
-      expect(await succeeds(...args, '--accept-erased')).to.contain('erase 1 block again')
+      expect(await succeeds(...args, '--accept-erased')).to.contain('erase 1 record again')
       expect(await indexesOf(orders.name)).to.deep.equal(kept)
       await expectFailure(operator.fetch(token), ErasedError)
       for (const directory of [copy, folder, cluster.dir]) {

@@ -171,7 +171,7 @@ describe('a backup from the files of stopped nodes', () => {
     await old.startNode(0)
 
     expect((await failureOf(backup(await old.operator(), folder))).message)
-      .to.include('The last run is from stopped nodes, so these blocks may never have been acknowledged.')
+      .to.include('The last run is from stopped nodes, so these records may never have been acknowledged.')
   })
 
   it('names the streams that the nodes lack, combines several nodes, and is continued by a running cluster', async () => {

@@ -63,7 +63,7 @@ describe('a backup of a cluster in trouble', () => {
     const differs = 'its block at height 1 is not the one in the backup'
     for (const evidence of ['it ends at height 1, and the backup at 2', differs, differs]) {
       expect(await failureOf(backup(client, folder))).to.be.instanceOf(InvalidBackupError)
-        .with.property('message').that.includes(`the cluster has lost blocks of orders: ${evidence}`)
+        .with.property('message').that.includes(`the cluster has lost records of orders: ${evidence}`)
       await (await client.openStream('orders')).append('new')
     }
     expect(await verifyBackup(folder)).to.deep.include({ run: 1, errors: [] })
@@ -155,7 +155,7 @@ describe('a backup of a cluster in trouble', () => {
     await rollBack()
 
     expect(await failureOf(backup(await cluster.operator(), folder))).to.be.instanceOf(InvalidBackupError)
-      .with.property('message').that.includes('the cluster has lost blocks of the catalog')
+      .with.property('message').that.includes('the cluster has lost records of the catalog')
   })
 
   it('has all streams but an unavailable one, which it names, keeps in earlier runs, and erases there', async () => {

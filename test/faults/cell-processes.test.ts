@@ -41,7 +41,7 @@ describe('a node whose cells are processes', () => {
   const cleanUps: Array<() => unknown> = []
 
   const start = async (cells = 2, ...more: string[]): Promise<void> => {
-    await machine.start(cells, '--log-format', 'json', '--log-level', 'info', '--room', '2GiB', ...more)
+    await machine.start(cells, '--log-format', 'json', '--log-level', 'info', '--disk-space', '2GiB', ...more)
   }
   const logged = async (): Promise<LogLine[]> =>
     (await readFile(machine.logFile, 'utf8')).split('\n').slice(0, -1).map(line => JSON.parse(line) as LogLine)
@@ -199,7 +199,7 @@ describe('a node whose cells are processes', () => {
   })
 
   it('keeps a surplus cell whose data has no room to move', async () => {
-    await machine.start(1, '--log-format', 'json', '--room', '1MiB')
+    await machine.start(1, '--log-format', 'json', '--disk-space', '1MiB')
 
     expect((await errors()).filter(message => message.startsWith('could not go down to --cells 1'))).to.have.length(1)
     await machine.process.stop()

@@ -51,14 +51,14 @@ describe('a compaction', () => {
 
   it('is not stopped by a quota, and lets its writers continue, unless the survivors use it up', async () => {
     const alice = await cluster.connect()
-    const quota = { roomBytes: 5 * SEGMENT_BYTES }
+    const quota = { diskSpaceBytes: 5 * SEGMENT_BYTES }
     for (const [name, keyOf] of [['few', (index: number) => index % 3], ['many', (index: number) => index]] as const) {
       await client.access.grant({ subject: alice.peerId, rights: ['create'], streams: `${name}*`, quota })
       const stream = await alice.createStream(name, { compact: true, segmentBytes: SEGMENT_BYTES, replication: 1 })
       await fill(stream, 200, keyOf)
       await stream.compact()
       const more = fill(stream, name === 'few' ? 1_000 : 150, keyOf)
-      expect(await failureOf(more), name).to.be.instanceOf(QuotaError).that.includes({ what: 'room' })
+      expect(await failureOf(more), name).to.be.instanceOf(QuotaError).that.includes({ what: 'disk space' })
     }
 
     const few = await alice.openStream('few')
@@ -67,9 +67,9 @@ describe('a compaction', () => {
   })
 
   it("doesn't begin without space for its survivors, and changes nothing", async () => {
-    const roomBytes = CATALOG_SEGMENT_BYTES + FIRST_SEGMENT_BYTES + 6 * MIB
+    const diskSpaceBytes = CATALOG_SEGMENT_BYTES + FIRST_SEGMENT_BYTES + 6 * MIB
     await cluster.stopNode(0)
-    await cluster.startNode(0, { roomBytes })
+    await cluster.startNode(0, { diskSpaceBytes })
     const stream = await create('large', { segmentBytes: MIB })
     await fill(stream, 3_000, index => index)
 
@@ -77,7 +77,7 @@ describe('a compaction', () => {
       .with.property('message').that.matches(/the survivors need 3\d{6} bytes of free disk space/)
     expect([await stream.compaction(), (await valuesOf(stream)).length]).to.deep.equal([undefined, 3_000])
     await cluster.stopNode(0)
-    await cluster.startNode(0, { roomBytes: 2 * roomBytes })
+    await cluster.startNode(0, { diskSpaceBytes: 2 * diskSpaceBytes })
     expect((await stream.compact()).records).to.equal(3_000)
   })
 
@@ -127,7 +127,7 @@ describe('a compaction', () => {
     const stream = await create('consumed', { segmentBytes: MIB })
     const consume = async (name: string, isDone: (height: number) => boolean): Promise<void> => {
       const stop = new AbortController()
-      await stream.group(name, { from: 'start' }).consume(({ block }) => {
+      await stream.group(name, { from: 'start' }).consume(({ record: block }) => {
         if (isDone(block.height)) {
           stop.abort()
         }

@@ -31,18 +31,18 @@ import { freePorts } from '../../src/node/start/free-ports.js'
 import { verifySignature } from '../../src/transport/signatures.js'
 import { holdCompaction } from '../../src/features/tables/client/compaction.js'
 import { erasedInCluster } from '../cluster/erasure-reports.js'
-import type { Client, CompactOptions, ReadOptions, Stream, StreamBlock } from '../../src/api/surface.js'
+import type { Client, CompactOptions, ReadOptions, Stream, StreamRecord } from '../../src/api/surface.js'
 
 const SMALL = { segmentBytes: 64 * 1024 }
 
 /** Returns a record as `key=value`, and a tombstone as its key. */
-function textOf (block: StreamBlock): string {
-  const { key, value } = block.record()
+function textOf (block: StreamRecord): string {
+  const { key, value } = block.parts()
 
   return `${key == null ? '' : toText(key)}${value == null ? '' : `=${toText(value)}`}`
 }
 
-async function all (stream: Stream, options?: ReadOptions): Promise<StreamBlock[]> {
+async function all (stream: Stream, options?: ReadOptions): Promise<StreamRecord[]> {
   const blocks = []
   for await (const block of stream.stream(options)) {
     blocks.push(block)
@@ -89,9 +89,9 @@ describe('a compacted stream on real nodes', () => {
 
   describe('with several segments and parts', () => {
     let stream: Stream
-    let original: StreamBlock[]
-    let survivors: StreamBlock[]
-    const fieldsOf = ({ token, height, timestamp, sequence, producer, prevHash, data }: StreamBlock): string =>
+    let original: StreamRecord[]
+    let survivors: StreamRecord[]
+    const fieldsOf = ({ token, height, timestamp, sequence, producer, prevHash, data }: StreamRecord): string =>
       [token, height, timestamp, sequence, ...[producer, prevHash, data].map(toHex)].join()
 
     before(async () => {
@@ -156,10 +156,10 @@ describe('a compacted stream on real nodes', () => {
     it('proves a survivor offline, and no other block of its companion', async () => {
       const { token, height } = survivors[3000]!
       const proof = await stream.prove(token)
-      const got = await stream.table().get((await stream.fetch(token)).record().key!, { proof: true })
-      expect((await verifyProof(got!.proof, verifySignature)).blocks.map(block => block.token)).to.deep.equal([token])
+      const got = await stream.table().get((await stream.fetch(token)).parts().key!, { proof: true })
+      expect((await verifyProof(got!.proof, verifySignature)).records.map(block => block.token)).to.deep.equal([token])
       const proven = await verifyProofFile(encodeProof(proof), verifySignature, { stream: stream.id })
-      expect(proven.blocks.map(block => [block.token, block.height])).to.deep.equal([[token, height]])
+      expect(proven.records.map(block => [block.token, block.height])).to.deep.equal([[token, height]])
       expect(proven.compactedAt).to.equal((await stream.compaction())!.time)
       const plan = {
         ...await (await client.openStream('large/compacted')).prove({ height: 0 }),
@@ -176,12 +176,12 @@ describe('a compacted stream on real nodes', () => {
         const group = stream.group(order, { from: 'start', order })
         const seen: number[] = []
         const stop = new AbortController()
-        const consuming = group.consume(({ block }) => {
+        const consuming = group.consume(({ record: block }) => {
           seen.push(block.height)
         }, { signal: stop.signal, concurrency: 100 })
         await eventually(
           'the group is done',
-          async () => seen.length >= survivors.length && (await group.info()).lagBlocks === 0
+          async () => seen.length >= survivors.length && (await group.info()).lagRecords === 0
         )
         stop.abort()
         await consuming
@@ -319,7 +319,7 @@ describe('a compacted stream', () => {
     // until the nodes know that the old generation is trimmed, it is a valid older history
     const read = await eventually('the old generation is gone', async () => {
       const blocks = await all(stream, { from: 10 })
-      return blocks.length === 30 ? blocks.map(block => toText(block.record().key!)) : undefined
+      return blocks.length === 30 ? blocks.map(block => toText(block.parts().key!)) : undefined
     })
     expect(read).to.deep.equal([...keys.slice(10).filter(key => key !== '20'), '20'])
   })
@@ -338,7 +338,7 @@ describe('a compacted stream', () => {
     await stream.compact()
     const seen = new Set<string>()
     const again = new AbortController()
-    const second = group.consume(({ block }) => {
+    const second = group.consume(({ record: block }) => {
       seen.add(textOf(block))
     }, { signal: again.signal })
     await eventually('the group is done', async () => seen.size >= 2 && Number((await group.info()).floor) >= 3)

@@ -84,7 +84,7 @@ describe("a record that has changed on its master's disk", () => {
     await begin(1, 0)
 
     expect(await fetchAll()).to.deep.equal([{ error: KAFKA.kafkaStorageError, records: '' }])
-    await eventually('the damage is logged', () => errors.some(line => line.includes('found a damaged frame')))
+    await eventually('the damage is logged', () => errors.some(line => line.includes('found a damaged batch')))
     const { height } = await stream.append('later')
     expect((await fetchAll(height))[0]!.records).to.contain('later')
   })

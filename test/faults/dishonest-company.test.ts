@@ -302,7 +302,7 @@ describe('a dishonest company', () => {
 
       await expectAudit('honest', file, {
         python: [1, /its blocks don't end with the receipt's hash/],
-        compared: [1, /the blocks end at \d+ with another hash than the receipt/]
+        compared: [1, /the records end at \d+ with another hash than the receipt/]
       })
     })
 
@@ -395,7 +395,7 @@ describe('a dishonest company', () => {
       await erasedInCluster(stream)
 
       await expectAudit('erased', await whole('erased'), marked)
-      await expectVerify('erased', [0, /the data of 1 block was erased/])
+      await expectVerify('erased', [0, /the data of 1 record was erased/])
     })
 
     it("trims the records before the auditor's", async () => {

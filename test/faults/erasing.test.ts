@@ -47,7 +47,7 @@ describe('erased data', () => {
     await cluster.nodes[2]!.kill('SIGTERM')
     await cp(cluster.nodes[2]!.data, `${cluster.nodes[2]!.data}.old`, { recursive: true })
     await cluster.nodes[2]!.restart()
-    blocks = (await stream.verify()).blocks.data
+    blocks = (await stream.verify()).entries.data
     proof = encodeProof(await stream.prove(secrets[0]!.token))
   })
 
@@ -103,8 +103,8 @@ describe('erased data', () => {
   })
 
   it('leaves the chain, its certificates and old proofs valid', async () => {
-    expect((await stream.verify()).blocks.data).to.equal(blocks)
-    expect((await verifyProofFile(proof, verifySignature, { stream: stream.id })).blocks).to.have.length(1)
+    expect((await stream.verify()).entries.data).to.equal(blocks)
+    expect((await verifyProofFile(proof, verifySignature, { stream: stream.id })).records).to.have.length(1)
     expect(await failureOf(stream.fetch(secrets[1]!.token))).to.be.instanceOf(ErasedError).with.property(
       'height',
       secrets[1]!.height

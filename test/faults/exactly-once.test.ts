@@ -39,7 +39,7 @@ describe('the effects of a group in PostgreSQL', function () {
     await Promise.all(Array.from({ length: BLOCKS }, async (_, n) => await orders.append(`${n + 1}`)))
 
     let again = 0
-    const handle = async ({ block: { token, height, data }, deliveries }: Delivery): Promise<void> => {
+    const handle = async ({ record: { token, height, data }, deliveries }: Delivery): Promise<void> => {
       await database.query(EFFECT, { token, height: String(height), amount: Buffer.from(data).toString() })
       again += deliveries > 1 ? 1 : 0
       if (deliveries === 1 && Number(Buffer.from(data).toString()) % 4 === 0) {
@@ -53,7 +53,7 @@ describe('the effects of a group in PostgreSQL', function () {
     const members = [0, 1].map(async () => {
       await group.consume(handle, { concurrency: 2, signal: ending.signal, onError: () => {} })
     })
-    await eventually('all is handled', async () => (await group.info()).lagBlocks === 0, 120_000)
+    await eventually('all is handled', async () => (await group.info()).lagRecords === 0, 120_000)
     ending.abort()
     await Promise.all(members)
 

@@ -75,7 +75,7 @@ describe('a cluster of processes', () => {
       const written = await writers[index]!.stop()
       await expectLines(stream, written)
       await cluster.caughtUp(client, stream)
-      expect((await stream.verify()).blocks.data).to.equal(written)
+      expect((await stream.verify()).entries.data).to.equal(written)
     }
   })
 

@@ -16,13 +16,13 @@ import { LocalCluster } from '../cluster/local-cluster.js'
 import { createShapes, LARGE, restoreFully, SHAPE_NAMES } from '../cluster/stream-shapes.js'
 import { readPartition } from '../features/kafka/read-partition.js'
 import { patienceMs } from '../patience.js'
-import type { Client, Stream, StreamBlock } from '../../src/api/surface.js'
+import type { Client, Stream, StreamRecord } from '../../src/api/surface.js'
 import type { Entry, Model } from '../cluster/stream-shapes.js'
 
 const NODES = 3
 
-function entryOf (block: StreamBlock): Entry {
-  const { key, value } = block.record()
+function entryOf (block: StreamRecord): Entry {
+  const { key, value } = block.parts()
 
   return { key: Buffer.from(key!).toString(), value: Buffer.from(value ?? []).toString().trimEnd() }
 }
@@ -36,7 +36,7 @@ function valuesByKey (entries: readonly Entry[]): Record<string, string[]> {
   return values
 }
 
-function expectKeys (model: Model, blocks: readonly StreamBlock[]): void {
+function expectKeys (model: Model, blocks: readonly StreamRecord[]): void {
   expect(valuesByKey(blocks.map(entryOf))).to.deep.equal(valuesByKey(model.records))
 }
 
@@ -89,7 +89,7 @@ describe('the matrix of features', () => {
     'a read': expectStream,
 
     async 'a read that is resumed after every five records' (model, stream) {
-      const blocks: StreamBlock[] = []
+      const blocks: StreamRecord[] = []
       let from = await stream.positionOf('start')
       for (let count = -1; count < blocks.length && blocks.length <= model.records.length;) {
         count = blocks.length
@@ -102,9 +102,9 @@ describe('the matrix of features', () => {
 
     async 'a group' (model, stream) {
       const group = stream.group('matrix', { from: 'start', order: 'key' })
-      const blocks: StreamBlock[] = []
+      const blocks: StreamRecord[] = []
       const stop = new AbortController()
-      const consuming = group.consume(({ block }) => {
+      const consuming = group.consume(({ record: block }) => {
         blocks.push(block)
       }, { signal: stop.signal })
       try {
@@ -112,7 +112,7 @@ describe('the matrix of features', () => {
           consuming,
           eventually(
             'the group has handled everything',
-            async () => blocks.length >= model.records.length && (await group.info()).lagBlocks === 0
+            async () => blocks.length >= model.records.length && (await group.info()).lagRecords === 0
           )
         ])
       } finally {

@@ -2,7 +2,7 @@ import { expect } from 'chai'
 import { randomBytes } from 'node:crypto'
 import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
-import { CatenaryError, NoRoomError, StorageError, TrimmedError } from '../../src/base/errors.js'
+import { CatenaryError, NoSpaceError, StorageError, TrimmedError } from '../../src/base/errors.js'
 import { CATALOG_SEGMENT_BYTES } from '../../src/node/start/cluster-file.js'
 import { joinCluster } from '../../src/node/start/join.js'
 import { createNode } from '../../src/api/node/create-node.js'
@@ -21,7 +21,7 @@ describe('a full disk', () => {
   let cluster: LocalCluster
 
   beforeEach(async () => {
-    cluster = await LocalCluster.start(1, { roomBytes: () => ROOM_BYTES })
+    cluster = await LocalCluster.start(1, { diskSpaceBytes: () => ROOM_BYTES })
   })
   afterEach(async () => {
     await cluster.stop()
@@ -30,7 +30,7 @@ describe('a full disk', () => {
   it('rejects a stream without space for it', async () => {
     const client = await cluster.connect()
 
-    expect(await failureOf(client.createStream('large', { content: 'bytes' }))).to.be.instanceOf(NoRoomError).that
+    expect(await failureOf(client.createStream('large', { content: 'bytes' }))).to.be.instanceOf(NoSpaceError).that
       .includes({
         neededBytes: 8 * 1024 * 1024,
         availableBytes: 4 * SEGMENT_BYTES
@@ -69,7 +69,7 @@ describe('a full disk', () => {
     expect(acked).to.be.greaterThan(1000)
 
     await cluster.stopNode(0)
-    await cluster.startNode(0, { roomBytes: 2 * ROOM_BYTES })
+    await cluster.startNode(0, { diskSpaceBytes: 2 * ROOM_BYTES })
     await stream.append(Buffer.from('line last'))
     const blocks = []
     for await (const block of stream.stream({ fresh: true })) {
@@ -90,7 +90,7 @@ describe('disks of different small sizes', () => {
 
   before(async () => {
     cluster = await LocalCluster.start(3, {
-      roomBytes: index => CATALOG_SEGMENT_BYTES + segments[index]! * SEGMENT_BYTES,
+      diskSpaceBytes: index => CATALOG_SEGMENT_BYTES + segments[index]! * SEGMENT_BYTES,
       trimDelayMs: 3_600_000
     })
     stream = await (await cluster.operator()).createStream('growing', {
@@ -158,7 +158,7 @@ describe('disks of different small sizes', () => {
       expect(count).to.be.at.least(segments[index]! - 1)
     })
     const statuses = await statusOfAll(await cluster.operator())
-    expect(statuses.map(({ roomBytes }) => roomBytes < SEGMENT_BYTES)).to.deep.equal([true, true, true])
+    expect(statuses.map(({ freeBytes }) => freeBytes < SEGMENT_BYTES)).to.deep.equal([true, true, true])
     await expectAll(false)
   })
 
@@ -176,7 +176,7 @@ describe('disks of different small sizes', () => {
     const waiting = stream.append(lineOf(written))
     const data = join(cluster.dir, 'newcomer')
     const joined = await joinCluster(data, await (await cluster.operator()).cluster.ticket())
-    const node = await createNode({ cluster: joined, data, roomBytes: 2.5 * SEGMENT_BYTES })
+    const node = await createNode({ cluster: joined, data, diskSpaceBytes: 2.5 * SEGMENT_BYTES })
     try {
       await waiting
       written++
@@ -195,7 +195,7 @@ describe('a node with just enough room for the retention', () => {
   let cluster: LocalCluster
 
   beforeEach(async () => {
-    cluster = await LocalCluster.start(1, { roomBytes: () => CATALOG_SEGMENT_BYTES + 2 * segmentBytes + 100_000 })
+    cluster = await LocalCluster.start(1, { diskSpaceBytes: () => CATALOG_SEGMENT_BYTES + 2 * segmentBytes + 100_000 })
   })
   afterEach(async () => {
     await cluster.stop()

@@ -74,7 +74,7 @@ describe('a consumer group whose members and coordinator are killed', () => {
     const seen = new Map<number, number>()
     const ending = new AbortController()
     const others = [client, await cluster.connect()].map(async client => {
-      await (await client.openStream('orders')).group('billing').consume(({ block: { data } }) => {
+      await (await client.openStream('orders')).group('billing').consume(({ record: { data } }) => {
         const n = Number(Buffer.from(data).toString())
         seen.set(n, (seen.get(n) ?? 0) + 1)
       }, { concurrency: 20, signal: ending.signal })
@@ -90,7 +90,7 @@ describe('a consumer group whose members and coordinator are killed', () => {
     await writing
     await eventually('all is handled without the node', () => seen.size === BLOCKS)
     await coordinator.restart()
-    await eventually('all of it is decided', async () => (await group.info()).lagBlocks === 0)
+    await eventually('all of it is decided', async () => (await group.info()).lagRecords === 0)
     ending.abort()
     await Promise.all(others)
 

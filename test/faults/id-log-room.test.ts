@@ -33,7 +33,7 @@ describe('an id log that outgrows its first segment', () => {
 
   it("counts against its stream's quota until the ids expire", async () => {
     const [operator, tenant] = [await cluster.operator(), await cluster.connect()]
-    const quota = { roomBytes: 6 * MIB }
+    const quota = { diskSpaceBytes: 6 * MIB }
     await operator.access.grant({ subject: tenant.peerId, rights: ['create'], streams: 'orders', quota })
     const stream = await tenant.createStream('orders', { ...SETTINGS, retention: { segments: 1 }, idWindowMs: 300_000 })
     await writeIds(stream, 6)
@@ -45,7 +45,7 @@ describe('an id log that outgrows its first segment', () => {
 
   it('lets a trim free a full disk, and names the height up to which that works', async () => {
     await cluster.stopNode(0)
-    await cluster.startNode(0, { roomBytes: 45 * MIB })
+    await cluster.startNode(0, { diskSpaceBytes: 45 * MIB })
     const operator = await cluster.operator()
     const stream = await operator.createStream('orders', { ...SETTINGS, segmentBytes: 5 * MIB })
     for (let count = 0; count < 31; count++) {

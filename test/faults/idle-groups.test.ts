@@ -90,7 +90,7 @@ describe('a group without members', () => {
 
     expect(await lags()).to.deep.equal([1])
     expect((await lags('seconds')).map(Math.floor)).to.deep.equal([32])
-    expect(await group.info()).to.include({ lagBlocks: 1, isEstimate: false })
+    expect(await group.info()).to.include({ lagRecords: 1, isEstimate: false })
   })
 
   it('only has a lag for the records that DeleteRecords has hidden if it will still receive them', async () => {
@@ -105,7 +105,7 @@ describe('a group without members', () => {
     throwIfFailed(await site.admin.askAny('DeleteRecords', 1, { topics, timeoutMs: 10_000 }))
 
     expect(await lags()).to.deep.equal([5, 2, 2])
-    expect(await native.info()).to.include({ lagBlocks: 2 })
+    expect(await native.info()).to.include({ lagRecords: 2 })
   })
 
   it('has a lag in an added partition, both before and after it gets a state there', async () => {
@@ -117,7 +117,7 @@ describe('a group without members', () => {
     await stream.partitions[1]!.append({ value: 'added' })
 
     expect(await lags()).to.deep.equal([0, 1])
-    expect(await group.info()).to.include({ lagBlocks: 1 })
+    expect(await group.info()).to.include({ lagRecords: 1 })
     expect(await lags()).to.deep.equal([0, 1])
   })
 })

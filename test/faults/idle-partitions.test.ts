@@ -80,16 +80,16 @@ describe('idle partitions', () => {
 
   it('appear in the metrics once they have lost their majority, and until they have it again', async () => {
     await createIdle(10)
-    expect(scrape()).to.include({ catenary_masterless_shards: 0, catenary_silent_shards: 0 })
+    expect(scrape()).to.include({ catenary_masterless_copies: 0, catenary_silent_copies: 0 })
 
     cluster.killNode(1)
     cluster.killNode(2)
     await cluster.sleep(5_000)
-    expect(scrape()).to.include({ catenary_masterless_shards: 11, catenary_masterships: 0 })
+    expect(scrape()).to.include({ catenary_masterless_copies: 11, catenary_masterships: 0 })
 
     await Promise.all([cluster.startNode(1), cluster.startNode(2)])
     await cluster.sleep(5_000)
-    expect(scrape()).to.include({ catenary_masterless_shards: 0, catenary_silent_shards: 0 })
+    expect(scrape()).to.include({ catenary_masterless_copies: 0, catenary_silent_copies: 0 })
   })
 
   it('all have a master a second after a node was killed, and need one election each', async () => {

@@ -23,7 +23,7 @@ import { Forger, FORGERIES } from '../forger.js'
 import { patienceMs } from '../patience.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
-import type { AppendResult, ClientOptions, NodeConnector, Stream, StreamBlock } from '../../src/api/surface.js'
+import type { AppendResult, ClientOptions, NodeConnector, Stream, StreamRecord } from '../../src/api/surface.js'
 import type { ReadEvent, ReadRequest } from '../../src/protocols/read/service.js'
 import type { Host } from '../../src/transport/host.js'
 import type { Forgery } from '../forger.js'
@@ -43,7 +43,7 @@ interface Written {
   readonly shards: readonly string[]
 }
 
-const textsOf = (blocks: readonly StreamBlock[]): string[] => blocks.map(block => block.text())
+const textsOf = (blocks: readonly StreamRecord[]): string[] => blocks.map(block => block.text())
 
 const isFromStart = ({ from }: ReadRequest): boolean =>
   from.type === 'start' || (from.type === 'height' && from.height === 0)
@@ -65,10 +65,10 @@ const CALLS: Record<string, (stream: Stream, acks: readonly AppendResult[]) => P
     TEXTS.slice(1, 21)
   ],
   prove: async stream => {
-    const { blocks } = await verifyProof(await stream.prove({ height: 0, count: 5 }), verifySignature)
+    const { records: blocks } = await verifyProof(await stream.prove({ height: 0, count: 5 }), verifySignature)
     return [blocks.map(({ data }) => Buffer.from(data).toString()), TEXTS.slice(0, 5)]
   },
-  verify: async stream => [[String((await stream.verify({ to: 30 })).blocks.data)], ['30']]
+  verify: async stream => [[String((await stream.verify({ to: 30 })).entries.data)], ['30']]
 }
 
 describe('a node that lies', () => {
@@ -288,7 +288,7 @@ describe('a node that lies', () => {
 
       const handled: string[] = []
       const stop = new AbortController()
-      await (await open())[1].group('billing', { from: 'start', order: 'strict' }).consume(({ block }) => {
+      await (await open())[1].group('billing', { from: 'start', order: 'strict' }).consume(({ record: block }) => {
         if (handled.push(block.text()) === TEXTS.length) {
           stop.abort()
         }

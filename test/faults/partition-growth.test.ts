@@ -2,7 +2,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { expect } from 'chai'
 import { eventually } from '../cluster/eventually.js'
 import { ProcessCluster } from '../cluster/process-cluster.js'
-import type { Client, StreamBlock } from '../../src/api/surface.js'
+import type { Client, StreamRecord } from '../../src/api/surface.js'
 
 const WRITERS = 16
 const KEYS_PER_WRITER = 8
@@ -17,8 +17,8 @@ class KeyOrder {
   count = 0
   repeats = 0
 
-  add (block: StreamBlock): void {
-    const [key, number] = [Buffer.from(block.record().key!).toString(), Number(block.text())]
+  add (block: StreamRecord): void {
+    const [key, number] = [Buffer.from(block.parts().key!).toString(), Number(block.text())]
     const last = this.last.get(key) ?? 0
     if (number <= last) {
       this.repeats++
@@ -70,7 +70,7 @@ describe('a stream that grows from three partitions to five while masters are ki
     }))
     const readers = Promise.all([
       ...handles.map(async handle =>
-        handle.group('billing').consume(({ block }) => {
+        handle.group('billing').consume(({ record: block }) => {
           handled.add(block)
         }, { concurrency: 16, signal })
       ),

@@ -8,7 +8,7 @@ import { expect } from 'chai'
 import { eventually } from '../cluster/eventually.js'
 import { ProcessCluster } from '../cluster/process-cluster.js'
 import type { ChildProcess } from 'node:child_process'
-import type { Client, StreamBlock } from '../../src/api/surface.js'
+import type { Client, StreamRecord } from '../../src/api/surface.js'
 
 const BLOCKS = 3_000
 const MAIN = fileURLToPath(new URL('../../src/bin/catenary.js', import.meta.url))
@@ -115,7 +115,7 @@ describe('a pipeline that is killed, and whose nodes are killed', () => {
     }
     expect(blocks).to.deep.equal(Array.from({ length: BLOCKS }, (_, n) => mapped(n)).filter(block => block != null))
 
-    const map = ({ data }: StreamBlock): string | undefined => mapped(Number(Buffer.from(data).toString()))
+    const map = ({ data }: StreamRecord): string | undefined => mapped(Number(Buffer.from(data).toString()))
     const pipeline = target.pipeline('thirds')
     await eventually(
       'it has noted how far it is',
@@ -125,7 +125,7 @@ describe('a pipeline that is killed, and whose nodes are killed', () => {
       blocks: blocks.length,
       leftOut: BLOCKS - blocks.length,
       notCheckable: 0,
-      ofLostBlocks: 0,
+      ofLostRecords: 0,
       erased: 0,
       isMapChecked: true
     })

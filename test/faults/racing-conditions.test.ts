@@ -6,7 +6,7 @@ import { collect } from '../client/support.js'
 import { eventually } from '../cluster/eventually.js'
 import { ProcessCluster } from '../cluster/process-cluster.js'
 import type { ChildProcess } from 'node:child_process'
-import type { StreamBlock } from '../../src/api/surface.js'
+import type { StreamRecord } from '../../src/api/surface.js'
 import type { RacedCondition, RaceResult } from '../cluster/racing-writers.js'
 
 const PROGRAM = new URL('../cluster/racing-writers.js', import.meta.url)
@@ -23,8 +23,8 @@ interface RacedRecord extends RacedCondition {
   readonly seen: number
 }
 
-function racedRecordOf (block: StreamBlock): RacedRecord {
-  const headers = new Map(block.record().headers.map(({ name, value }) => [name, toText(value!)]))
+function racedRecordOf (block: StreamRecord): RacedRecord {
+  const headers = new Map(block.parts().headers.map(({ name, value }) => [name, toText(value!)]))
 
   return { ...JSON.parse(block.text()) as RacedRecord, height: block.height, headers }
 }

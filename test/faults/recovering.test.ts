@@ -299,7 +299,7 @@ describe('a stream that has permanently lost its majority', () => {
       `recovered ${name}`,
       `recovery ${describeRecovery(recovery!)}`,
       'any blocks that were written from height 3 on are lost',
-      'a recovery can tear transactions: other streams keep their part of those that wrote these blocks',
+      'a recovery can tear transactions: other streams keep their part of those that wrote these records',
       ''
     ])
     expect(recovery!.resumeAt).to.be.above(1e12)

@@ -66,7 +66,7 @@ describe('nodes that restart after a kill', () => {
     }))
     const patient = await cluster.connect()
     const again = await patient.openStream('orders')
-    expect((await again.verify()).blocks.data).to.equal(1000)
+    expect((await again.verify()).entries.data).to.equal(1000)
     expect(Buffer.from((await again.fetch(tokens.at(-1)!)).data).toString()).to.equal('999')
   })
 

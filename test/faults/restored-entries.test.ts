@@ -11,7 +11,7 @@ import { mountStore } from '../cluster/memory-directory.js'
 import { VirtualCluster } from '../cluster/virtual-cluster.js'
 import { runCommand } from '../cluster/run-command.js'
 import type { Client, Stream } from '../../src/api/surface.js'
-import type { StreamRecord } from '../../src/chain/pb/catalog.pb.js'
+import type { StreamState } from '../../src/chain/pb/catalog.pb.js'
 
 const BACKUP = '/virtual/entries'
 const CONFIGS = [{ name: 'message.timestamp.type', value: 'LogAppendTime' }]
@@ -23,7 +23,7 @@ describe('a stream that is restored alone', () => {
   let orders: Stream
   let unmount: () => void
 
-  async function recordNamed (name: string): Promise<StreamRecord> {
+  async function recordNamed (name: string): Promise<StreamState> {
     const state = await currentCatalog(client, cluster.file.cluster, new AbortController().signal)
     return recordOf(partOf(state, streams).byName.get(name)!)
   }
@@ -47,7 +47,7 @@ describe('a stream that is restored alone', () => {
       subject: owner.peerId,
       rights: ['create'],
       streams: '*',
-      quota: { roomBytes: 2 ** 30 }
+      quota: { diskSpaceBytes: 2 ** 30 }
     })
     orders = await owner.createStream('orders', { content: 'records' })
     for (const value of ['deleted', 'deleted later', 'kept']) {

@@ -37,7 +37,7 @@ describe('a restore of a whole cluster', () => {
   /** Destroys the cluster, and starts new nodes with the catalog of its backup. */
   async function lose (nodes: number, run?: number): Promise<void> {
     await cluster.stop()
-    cluster = await LocalCluster.restore(folder, nodes, { keyFile: join(home, OPERATOR_KEY_FILE), http: '0', run })
+    cluster = await LocalCluster.restore(folder, nodes, { keyFile: join(home, OPERATOR_KEY_FILE), metrics: '0', run })
     client = await cluster.operator()
   }
 
@@ -98,7 +98,7 @@ describe('a restore of a whole cluster', () => {
     await trimmed.trim({ before: (await trimmed.info()).segments[1]!.baseHeight })
     await trimmed.lock()
     const kept = await collect(trimmed.frames())
-    const { blocks, bytes } = await trimmed.size()
+    const { entries: blocks, bytes } = await trimmed.size()
     expect(blocks).to.equal(kept.at(-1)!.to - kept[0]!.from)
     const frames = kept.flatMap(({ frames }) => frames)
     expect(bytes).to.equal(
@@ -119,7 +119,7 @@ describe('a restore of a whole cluster', () => {
       async () => (await client.cluster.nodes()).every(node => node.connected)
     )
     expect((await listed()).map(({ state }) => state)).to.deep.equal(Array(3).fill('not restored'))
-    expect(await (await fetch(`${cluster.node(0).http}/readyz`)).text()).to.contain('waiting for `catenary restore`')
+    expect(await (await fetch(`${cluster.node(0).metrics}/readyz`)).text()).to.contain('waiting for `catenary restore`')
     for (const name of ['flights', 'trimmed']) {
       expect((await runCommand(cluster, ['read', name], { connect })).stderr)
         .to.match(new RegExp(`^catenary: NotRestored: Stream ${name} is not restored yet: .*: catenary restore `, 'm'))
@@ -128,14 +128,14 @@ describe('a restore of a whole cluster', () => {
     expect(code, stderr).to.equal(0)
     expect(stderr.match(/^  .*|^restored \d+ \w+/gm)).to.deep.equal([
       '  flights: restore 3 partitions',
-      `  prices: restore the blocks below height ${before[1]!.end}`,
-      `  trimmed: restore the blocks below height ${before[2]!.end}`,
+      `  prices: restore the records below height ${before[1]!.end}`,
+      `  trimmed: restore the records below height ${before[2]!.end}`,
       'restored 3 streams'
     ])
     const after = await listed()
     expect(after[2]).to.include({ name: 'trimmed', state: 'locked', blocks, bytes })
     // each partition has got a recovery's seal, and perhaps a block of producers
-    expect(after[0]!.blocks! - before[0]!.blocks!).to.be.within(3, 6)
+    expect(after[0]!.entries! - before[0]!.entries!).to.be.within(3, 6)
   })
 
   it('has no staged records, and continues with empty coordinators of transactions', async () => {

@@ -8,7 +8,7 @@ import { systemClock } from '../../src/base/clock.js'
 import {
   DeadlineError,
   InvalidArgumentError,
-  LostBlocksError,
+  LostRecordsError,
   NotAllowedError,
   StreamUnavailableError
 } from '../../src/base/errors.js'
@@ -92,7 +92,7 @@ describe('a restore in a living cluster', () => {
 
     const { code, stderr } = await runCommand(cluster, ['restore', folder, '--stream', 'orders'])
     expect(code, stderr).to.equal(0)
-    expect(stderr).to.include(`orders: restore the blocks below height ${lost.height}\n`)
+    expect(stderr).to.include(`orders: restore the records below height ${lost.height}\n`)
     const restored = await client.openStream('orders')
     const [recovery, ...others] = await restored.recoveries()
     expect([restored.id, others]).to.deep.equal([orders.id, []])
@@ -106,12 +106,12 @@ describe('a restore in a living cluster', () => {
     expect(await verifyProof(proof, verifySignature, { stream: orders.id })).to.include({ stream: orders.id })
     await restored.alter({ readers: [reader.peerId] })
     expect(await blocksOf(await reader.openStream('orders'))).to.have.length(kept.length - 1)
-    expect(await failureOf(orders.append('new'))).to.be.instanceOf(LostBlocksError)
+    expect(await failureOf(orders.append('new'))).to.be.instanceOf(LostRecordsError)
     expect((await restored.append('new')).height).to.equal(recovery!.resumeAt)
     await source.pipe(restored, { name: 'import' })
     expect(await blocksOf(restored)).to.have.length(kept.length)
     const continued = restored.group('billing')
-    expect((await continued.fetch(1, { waitMs: 20_000 }))[0]!.block.token).to.equal(kept[1]![2])
+    expect((await continued.fetch(1, { waitMs: 20_000 }))[0]!.record.token).to.equal(kept[1]![2])
     await continued.close()
     expect((await verifyBackup(folder)).errors).to.deep.equal([])
   })
@@ -139,7 +139,7 @@ describe('a restore in a living cluster', () => {
     }
     const valuesOf = async ({ partitions }: Stream): Promise<string[][]> =>
       await Promise.all(
-        partitions.map(async one => (await one.poll()).map(block => String(Buffer.from(block.record().value!))))
+        partitions.map(async one => (await one.poll()).map(block => String(Buffer.from(block.parts().value!))))
       )
     await append(wide, 0)
     await wide.alter({ partitions: 11 })
@@ -166,8 +166,8 @@ describe('a restore in a living cluster', () => {
     await append(restored, 60)
     const stop = new AbortController()
     const billed: number[] = []
-    await restored.group('billing', { order: 'any' }).consume(({ block }) => {
-      if (billed.push(Number(String(Buffer.from(block.record().value!)))) === 90) {
+    await restored.group('billing', { order: 'any' }).consume(({ record: block }) => {
+      if (billed.push(Number(String(Buffer.from(block.parts().value!)))) === 90) {
         stop.abort()
       }
     }, { signal: stop.signal })

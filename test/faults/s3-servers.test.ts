@@ -14,7 +14,7 @@ import { createMarker } from '../../src/features/archive/store/layout.js'
 import { openStore } from '../../src/features/archive/store/open-store.js'
 import { writeSealPages } from '../../src/features/archive/store/seal-pages.js'
 import { systemClock } from '../../src/base/clock.js'
-import { ArchiveUnavailableError, BlockNotFoundError, InvalidArgumentError } from '../../src/base/errors.js'
+import { ArchiveUnavailableError, RecordNotFoundError, InvalidArgumentError } from '../../src/base/errors.js'
 import { fromText, toText, verifyProof } from '../../src/chain/index.js'
 import { openArchive } from '../../src/features/backup/offline/index.js'
 import { expectFailure } from '../features/archive/expect-failure.js'
@@ -101,10 +101,10 @@ function describeServer (kind: S3ServerKind, more: (server: () => S3Server) => v
 
         expect(blocks.map(block => block.text())).to.deep.equal(TEXTS.flat())
         expect((await stream.fetch(token)).text()).to.equal('d')
-        expect((await verifyProof(await stream.prove(token), verifySignature, { stream: signed.stream })).blocks[0])
+        expect((await verifyProof(await stream.prove(token), verifySignature, { stream: signed.stream })).records[0])
           .to.include({ token })
         expect(await stream.verify()).to.include({ segments: 3, token: blocks.at(-1)!.token })
-        await expectFailure(stream.fetch(`${token.split('.')[0]!}.${signed.stream}`), BlockNotFoundError)
+        await expectFailure(stream.fetch(`${token.split('.')[0]!}.${signed.stream}`), RecordNotFoundError)
       } finally {
         archive.close()
       }

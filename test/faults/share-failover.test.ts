@@ -84,7 +84,7 @@ describe('a share group whose nodes fail', () => {
       expect(await member.acknowledge('accept', [0, 1])).to.equal(KAFKA.none)
       expect(deliveriesOf(await member.fetch({ maxWaitMs: 15_000 }))).to.equal('4:1 5:1')
       expect(await member.acknowledge('accept', upTo(6, 2))).to.equal(KAFKA.none)
-      expect(await native.info()).to.include({ lagBlocks: 0 })
+      expect(await native.info()).to.include({ lagRecords: 0 })
     })
   }
 

@@ -362,8 +362,8 @@ describe('a standby', () => {
       const cases = [
         [['--follow', '--from-data', 'node'], "--from-data can't be combined with --follow"],
         [['--every', '5s'], '--every needs --follow'],
-        [['--http', '9465'], '--http needs --follow'],
-        [['--follow', '--http', 'west'], 'invalid address west'],
+        [['--metrics', '9465'], '--metrics needs --follow'],
+        [['--follow', '--metrics', 'west'], 'invalid address west'],
         [['--follow', '--every', '10ms'], 'expected a duration from 1s']
       ] as const
       for (const [args, message] of cases) {

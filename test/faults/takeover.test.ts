@@ -30,7 +30,7 @@ describe('a node that joins under the name of a member', () => {
   async function start (folder: string, name?: string): Promise<Node> {
     const data = join(root, folder)
     const cluster = await readClusterFile(join(data, 'cluster.json'))
-    nodes.set(folder, await createNode({ cluster, data, name, http: '0', onLog }))
+    nodes.set(folder, await createNode({ cluster, data, name, metrics: '0', onLog }))
 
     return nodes.get(folder)!
   }
@@ -47,7 +47,7 @@ describe('a node that joins under the name of a member', () => {
   }
 
   const probe = async (folder: string, path: string): Promise<string> =>
-    await (await fetch(`${nodes.get(folder)!.http}${path}`)).text()
+    await (await fetch(`${nodes.get(folder)!.metrics}${path}`)).text()
   const ready = async (folder: string): Promise<void> => {
     await eventually(`${folder} is ready`, async () => await probe(folder, '/readyz') === 'ok\n')
   }
@@ -71,7 +71,7 @@ describe('a node that joins under the name of a member', () => {
     ticket = await client.cluster.ticket({ uses: 9 })
     await add('bob', { name: 'bob', zone: 'left', listen: at(1) })
     await add('eve', { listen: at(2) })
-    const orders = await client.createStream('orders', { content: 'bytes', segmentBytes: 65536, frameBytesMax: 8192 })
+    const orders = await client.createStream('orders', { content: 'bytes', segmentBytes: 65536, batchBytesMax: 8192 })
     for (let block = 0; block < BLOCKS; block++) {
       await orders.append(new Uint8Array(7000))
     }

@@ -170,7 +170,7 @@ function readKafkaBatch (bytes: Buffer): void {
     bytes.writeUInt32BE(crc32c.buf(bytes.subarray(21)) >>> 0, 17)
   }
   try {
-    toFrames(parseBatch(bytes), { content: 'records', frameBytesMax: 1024 * 1024, sequence: 0 })
+    toFrames(parseBatch(bytes), { content: 'records', batchBytesMax: 1024 * 1024, sequence: 0 })
   } catch (err) {
     if (!(err instanceof KafkaError)) {
       throw err

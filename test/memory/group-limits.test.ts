@@ -245,7 +245,7 @@ describe('a group at its limits', () => {
       leases: [{ lease: 1, runs: everySecond(CREDIT_MAX), how: 'returned', reason: '' }]
     })
     expect(answers.map(({ type }) => type)).to.deep.equal(['lost', 'settled', 'leased'])
-    expect([state.blocks, state.spans.length], 'the last block was not among them').to.deep.equal([CREDIT_MAX, 2])
+    expect([state.blocks, state.spans.length], 'the last record was not among them').to.deep.equal([CREDIT_MAX, 2])
   })
 
   it('reports why it accepts no new blocks', () => {

@@ -37,9 +37,9 @@ describe("a node's cells", () => {
   })
 
   it('refuse a range of ports that contains the port of another option', async () => {
-    const { message } = await failureOf(checkCellPorts({ kafka: ['9092'], http: '*:9094' }, [2]))
+    const { message } = await failureOf(checkCellPorts({ kafka: ['9092'], metrics: '*:9094' }, [2]))
 
-    expect(message).to.contain("Cell 2 can't listen on port 9094 of 127.0.0.1 for --kafka: --http uses it too")
+    expect(message).to.contain("Cell 2 can't listen on port 9094 of 127.0.0.1 for --kafka: --metrics uses it too")
   })
 
   it('divide the limits, down to their minimum', () => {
@@ -118,16 +118,16 @@ describe("a node's cells", () => {
   for (const [accept, end] of [['text/plain', []], ['application/openmetrics-text', ['# EOF']]] as const) {
     it(`report their metrics together as ${accept}, and those of the whole node once`, async () => {
       const meter = new PrometheusMeter({ process: false })
-      meter.gauge('catenary_shards', 'Shards', () => new Map([['a b', 3]]), 'state')
+      meter.gauge('catenary_copies', 'Shards', () => new Map([['a b', 3]]), 'state')
       meter.gauge('catenary_level', 'Level', () => 2)
       meter.gauge('catenary_forks', 'Forks', () => 0)
       const { text } = await meter.read(accept)
 
       expect(joinMetrics(new Map([[0, text], [1, text]])).split('\n')).to.deep.equal([
-        '# HELP catenary_shards Shards',
-        '# TYPE catenary_shards gauge',
-        'catenary_shards{cell="0",state="a b"} 3',
-        'catenary_shards{cell="1",state="a b"} 3',
+        '# HELP catenary_copies Shards',
+        '# TYPE catenary_copies gauge',
+        'catenary_copies{cell="0",state="a b"} 3',
+        'catenary_copies{cell="1",state="a b"} 3',
         '# HELP catenary_level Level',
         '# TYPE catenary_level gauge',
         'catenary_level 2',

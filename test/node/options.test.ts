@@ -27,7 +27,7 @@ const calls: ReadonlyArray<
       cluster: [undefined, 'cluster.json', null, {}],
       data: [undefined, '', 7, null, 'a\0b'],
       listen: ['/ip4/127.0.0.1/tcp/1', ['127.0.0.1:1'], [''], [7], null],
-      roomBytes: NUMBERS,
+      diskSpaceBytes: NUMBERS,
       newDirectory: FLAGS,
       lowerEpochs: FLAGS,
       scrubPeriodMs: NUMBERS,

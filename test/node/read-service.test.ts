@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { systemClock } from '../../src/base/clock.js'
 import {
-  BlockNotFoundError,
+  RecordNotFoundError,
   CorruptSegmentError,
   NotKnownYetError,
   NotMasterError,
@@ -301,10 +301,10 @@ describe('a read from a shard that does not know whether more blocks are committ
 
   it('knows whether a block exists after the master was confirmed', async () => {
     role = 'master'
-    expect(await failure({ type: 'block', hash })).to.be.instanceOf(BlockNotFoundError)
+    expect(await failure({ type: 'block', hash })).to.be.instanceOf(RecordNotFoundError)
     state = { commitEnd: 5, endKnown: false, sealed: false }
     confirmedEnd = 8
-    expect(await failure({ type: 'block', hash: Buffer.alloc(32) })).to.be.instanceOf(BlockNotFoundError)
+    expect(await failure({ type: 'block', hash: Buffer.alloc(32) })).to.be.instanceOf(RecordNotFoundError)
   })
 
   it('does not report the end of the stream where its last segment is sealed and has a successor', async () => {
@@ -332,9 +332,9 @@ describe('a read from a shard that does not know whether more blocks are committ
   it('of a sealed segment knows that a height is in a later one, if there is one', async () => {
     state = { commitEnd: 5, endKnown: true, sealed: true }
     expect(await failure({ type: 'height', height: 6 })).to.be.instanceOf(UnknownSegmentError)
-    expect(await failure({ type: 'block', hash: Buffer.alloc(32) })).to.be.instanceOf(BlockNotFoundError)
+    expect(await failure({ type: 'block', hash: Buffer.alloc(32) })).to.be.instanceOf(RecordNotFoundError)
     isLocked = true
-    expect(await failure({ type: 'height', height: 6 })).to.be.instanceOf(BlockNotFoundError)
+    expect(await failure({ type: 'height', height: 6 })).to.be.instanceOf(RecordNotFoundError)
   })
 })
 

@@ -3,7 +3,7 @@ import { expect } from 'chai'
 import fc from 'fast-check'
 import { BusyError, SequenceTakenError } from '../../src/base/errors.js'
 import { bytesEqual, fillFrame, FrameBuilder, hashToId } from '../../src/chain/index.js'
-import { AckedFrame } from '../../src/client/write/acked-frame.js'
+import { AckedBatch } from '../../src/client/write/acked-batch.js'
 import { RepeatedAppends } from '../../src/node/services/repeated-appends.js'
 import { noPeers } from '../actors/fixtures.js'
 import { APPEND_ANSWER_BYTES_MAX, decodeAppendAnswer, encodeAppendAnswer } from '../../src/protocols/append/codec.js'
@@ -150,7 +150,7 @@ describe('blocks that a producer sends again with other salts', () => {
   it('have the hashes of the stored ones', async () => {
     const stored = filledFrame(data, { producer, sequence: 1 })
     const frame = sentAgain(data)
-    const acked = new AckedFrame(frame, await answered(stored, frame), false, 'a node')
+    const acked = new AckedBatch(frame, await answered(stored, frame), false, 'a node')
 
     expect(data.map((_, index) => acked.token(index))).to.deep.equal(
       data.map((_, index) => `${STREAM}.${hashToId(stored.hashOf(index))}`)
@@ -160,7 +160,7 @@ describe('blocks that a producer sends again with other salts', () => {
   it('have the hashes of the stored ones even if the data of some has been erased', async () => {
     const stored = filledFrame(data, { producer, sequence: 1 })
     const frame = sentAgain(data)
-    const acked = new AckedFrame(frame, await answered(withErased(stored, 0, 2), frame), false, 'a node')
+    const acked = new AckedBatch(frame, await answered(withErased(stored, 0, 2), frame), false, 'a node')
 
     expect(data.map((_, index) => acked.hash(index)).every((hash, index) => bytesEqual(hash, stored.hashOf(index)))).to
       .equal(true)
@@ -187,7 +187,7 @@ describe('blocks that a producer sends again with other salts', () => {
     expect(ack.count).to.be.within(2_000, 4_000)
 
     const frame = sentAgain(many.slice(0, ack.count))
-    expect(bytesEqual(new AckedFrame(frame, ack, false, 'a node').hash(ack.count! - 1), stored.hashOf(ack.count! - 1)))
+    expect(bytesEqual(new AckedBatch(frame, ack, false, 'a node').hash(ack.count! - 1), stored.hashOf(ack.count! - 1)))
       .to.equal(true)
   })
 })

@@ -416,9 +416,9 @@ describe('an append with erased data', () => {
 describe('an append with a pack that is too large for its stream', () => {
   const MIB = 1024 * 1024
 
-  for (const [blockBytesMax, limit] of [[undefined, FRAME_BYTES_MAX], [2 * MIB, 2 * MIB]]) {
+  for (const [recordBytesMax, limit] of [[undefined, FRAME_BYTES_MAX], [2 * MIB, 2 * MIB]]) {
     it(`is rejected with the limit of ${limit} bytes, before it is unpacked`, async () => {
-      const descriptor = { shards: [], settings: { ...settings, writers: ['*'], blockBytesMax } }
+      const descriptor = { shards: [], settings: { ...settings, writers: ['*'], recordBytesMax } }
       const service = appendServiceOf({ tail: () => ({ descriptor }) })
       const request = {
         stream,

@@ -179,7 +179,7 @@ describe('the check whether a node can be stopped now', () => {
       number: 2,
       nodes: ['b']
     }])
-    expect(await settled(check('a').obstaclesTo({ peer: 'd', reserve: false, away: [] })), 'a node without a shard').to
+    expect(await settled(check('a').obstaclesTo({ peer: 'd', reserve: false, away: [] })), 'a node without a copy').to
       .deep.equal([])
   })
 

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { systemClock } from '../../src/base/clock.js'
-import { NoRoomError, StreamLockedError, StreamUnavailableError } from '../../src/base/errors.js'
+import { NoSpaceError, StreamLockedError, StreamUnavailableError } from '../../src/base/errors.js'
 import { Events } from '../../src/base/events.js'
 import { decodeGenesis } from '../../src/chain/index.js'
 import { resolveSettings } from '../../src/client/stream-settings.js'
@@ -165,7 +165,7 @@ describe('a node that creates partitions', () => {
   it('creates none unless the disks have space for all', async () => {
     roomBytes = 36 * MIB
 
-    expect(await failureOf(create(5))).to.be.instanceOf(NoRoomError)
+    expect(await failureOf(create(5))).to.be.instanceOf(NoSpaceError)
       .that.includes({ neededBytes: 40 * MIB, availableBytes: 32 * MIB })
     expect(catalog.byName('orders')).to.equal(undefined)
   })

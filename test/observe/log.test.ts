@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { DeadlineError, NoRoomError, NotMasterError, StorageError } from '../../src/base/errors.js'
+import { DeadlineError, NoSpaceError, NotMasterError, StorageError } from '../../src/base/errors.js'
 import { logLines } from '../../src/observe/log-lines.js'
 import { partLogger } from '../../src/observe/log.js'
 import type { LogLevel } from '../../src/observe/levels.js'
@@ -37,7 +37,7 @@ describe('the log of a node', () => {
       lines.push([level, stack != null])
     })
     const temporary = [new DeadlineError('late'), new NotMasterError('s'), new DOMException('late', 'TimeoutError')]
-    const lasting = [new StorageError('EIO'), new NoRoomError(2, 1), new TypeError('a bug')]
+    const lasting = [new StorageError('EIO'), new NoSpaceError(2, 1), new TypeError('a bug')]
     for (const err of [...temporary, ...lasting]) {
       log.error('failed: %e', err)
     }

@@ -7,7 +7,7 @@ describe('a meter for Prometheus', () => {
     const blocks = meter.counter('catenary_blocks_total', 'Blocks')
     meter.counter('catenary_blocks_total', 'Blocks').add(2 ** 40)
     blocks.add()
-    meter.gauge('catenary_room_bytes', 'Room', () => 7)
+    meter.gauge('catenary_free_bytes', 'Room', () => 7)
     let refused = new Map([['strangers', 1]])
     meter.total('catenary_refused_total', 'Refused', () => refused, 'reason')
     meter.seconds('catenary_sync_seconds', 'Syncs').record(0.004)
@@ -18,7 +18,7 @@ describe('a meter for Prometheus', () => {
     expect(contentType).to.match(/^application\/openmetrics-text/)
     expect(text.split('\n').filter(line => !line.startsWith('#') && !line.includes('_bucket'))).to.deep.equal([
       `catenary_blocks_total ${2 ** 40 + 1}`,
-      'catenary_room_bytes 7',
+      'catenary_free_bytes 7',
       'catenary_refused_total{reason="strangers"} 3',
       'catenary_sync_seconds_sum 0.004',
       'catenary_sync_seconds_count 1',

@@ -3,7 +3,7 @@ import { Placement } from '../../src/placement/placement.js'
 import { rank } from '../../src/placement/rank.js'
 import { unlessAborted } from '../../src/base/abort.js'
 import { systemClock } from '../../src/base/clock.js'
-import { NoRoomError, StorageError, StreamUnavailableError } from '../../src/base/errors.js'
+import { NoSpaceError, StorageError, StreamUnavailableError } from '../../src/base/errors.js'
 import { MemoryStorage } from '../storage/memory-storage.js'
 import { signers } from '../chain/examples.js'
 import { someId } from '../protocols/world.js'
@@ -102,7 +102,7 @@ describe('placement', () => {
     await storage.close()
   })
 
-  for (const refusal of [new NoRoomError(1024 * 1024, 0), new StorageError('no space left on device')]) {
+  for (const refusal of [new NoSpaceError(1024 * 1024, 0), new StorageError('no space left on device')]) {
     it(`keeps the place of a present shard that refuses with ${refusal.name}, unless another node has space`, async () => {
       const [full, other] = [second, stalled]
       const storage = await MemoryStorage.make({ incarnation: self.incarnation })
@@ -165,7 +165,7 @@ describe('placement', () => {
       lost: new Set<string>()
     }
 
-    expect(await placement.reserve(request).catch((err: unknown) => err)).to.be.instanceOf(NoRoomError)
+    expect(await placement.reserve(request).catch((err: unknown) => err)).to.be.instanceOf(NoSpaceError)
     expect(asked).to.deep.equal([])
     const { promised } = await placement.reserve({ ...request, keptFrom: 1 })
     expect(promised).to.deep.equal([second.peerId])
@@ -216,7 +216,7 @@ describe('placement', () => {
       },
       reserve: async (peerId: string) => {
         if (peerId === second.peerId) {
-          throw new NoRoomError(1024 * 1024, 0)
+          throw new NoSpaceError(1024 * 1024, 0)
         }
         return nodes.find(node => node.peerId === peerId)
       }
@@ -320,7 +320,7 @@ describe('placement', () => {
       StreamUnavailableError
     )
     expect(await placementWith(true, 1024).reserveNew(request).catch((err: unknown) => err)).to.be.instanceOf(
-      NoRoomError
+      NoSpaceError
     )
     await storage.close()
   })

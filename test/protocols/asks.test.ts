@@ -3,7 +3,7 @@ import { expect } from 'chai'
 import {
   DeadlineError,
   InvalidArgumentError,
-  NoRoomError,
+  NoSpaceError,
   NotAdmittedError,
   NotMasterError,
   ProtocolError,
@@ -313,7 +313,7 @@ describe('unary calls', () => {
       name: 'orders',
       replication: 3,
       segmentBytes: 64 * MiB,
-      frameBytesMax: MiB,
+      batchBytesMax: MiB,
       durability: 'interval',
       writers: ['*'],
       readers: ['a', 'b'],
@@ -337,7 +337,7 @@ describe('unary calls', () => {
       levelMax: 1,
       level: 1,
       nodes: [{ peerId: 'p2', addresses: ['/ip4/127.0.0.1/tcp/2'], connected: true }],
-      roomBytes: 2 ** 45,
+      freeBytes: 2 ** 45,
       sealed: 12,
       shards: [
         {
@@ -559,7 +559,7 @@ describe('unary calls', () => {
     it('returns the class of the error if an Open is rejected', async () => {
       await serveCalls(node.gate, OPEN, {
         open: async () => {
-          throw new NoRoomError(100, 5)
+          throw new NoSpaceError(100, 5)
         }
       }, allowAll)
 
@@ -571,7 +571,7 @@ describe('unary calls', () => {
             giveUpSignal()
           )
         )
-      ).to.be.instanceOf(NoRoomError).with.property('availableBytes', 5)
+      ).to.be.instanceOf(NoSpaceError).with.property('availableBytes', 5)
     })
 
     it('stores the data of an Open unchanged', () => {
@@ -689,7 +689,7 @@ describe('unary calls', () => {
       await serveCalls(node.gate, RESERVE, {
         vote: async () => new Uint8Array(64),
         reserve: async () => {
-          throw new NoRoomError(1, 0)
+          throw new NoSpaceError(1, 0)
         },
         room: async () => {
           throw new Error('never')
@@ -708,7 +708,7 @@ describe('unary calls', () => {
         )
       ).to.be.instanceOf(InvalidArgumentError)
       expect(await rejection(dialCalls(peer.network, RESERVE).reserve(node.where, request, giveUpSignal()))).to.be
-        .instanceOf(NoRoomError)
+        .instanceOf(NoSpaceError)
       expect(() => decodeQuestion(RESERVE, Uint8Array.of(0x0a, 1, 1))).to.throw(ProtocolError)
     })
   })

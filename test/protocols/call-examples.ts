@@ -11,7 +11,7 @@ const settings: Settings = {
   name: 'orders',
   replication: 3,
   segmentBytes: 64 * 1024 * 1024,
-  frameBytesMax: 1024 * 1024,
+  batchBytesMax: 1024 * 1024,
   durability: 'interval',
   writers: ['*'],
   readers: ['a', 'b'],
@@ -45,7 +45,7 @@ const status: NodeStatus = {
     addresses: ['/ip4/127.0.0.1/tcp/2'],
     connected: true
   }],
-  roomBytes: 2 ** 45,
+  freeBytes: 2 ** 45,
   sealed: 12,
   tickets: [
     { key: somePeer(2), uses: 3, until: 1_800_000_000_000_000, by: somePeer(1) },

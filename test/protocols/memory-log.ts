@@ -1,6 +1,6 @@
 /** One stream of one segment in memory: what append and read are served from where no node is needed. */
 import { bytesEqual, fillFrame, idToHash } from '../../src/chain/index.js'
-import { BlockNotFoundError, StreamNotFoundError, TailMismatchError } from '../../src/base/errors.js'
+import { RecordNotFoundError, StreamNotFoundError, TailMismatchError } from '../../src/base/errors.js'
 import { someId } from './world.js'
 import type { Frame, StreamId } from '../../src/chain/index.js'
 import type { AppendAck, AppendRequest, AppendService } from '../../src/protocols/append/service.js'
@@ -52,7 +52,7 @@ export class MemoryLog implements AppendService, ReadService {
     }
     const from = request.from.type === 'height' ? request.from.height : request.from.type === 'end' ? this.end : 0
     if (from > this.end) {
-      throw new BlockNotFoundError(`height ${from}`)
+      throw new RecordNotFoundError(`height ${from}`)
     }
     yield {
       type: 'segment',

@@ -2,7 +2,7 @@ import { expect } from 'chai'
 import { fillFrame, FrameBuilder, framesOf, verifyFrame } from '../../src/chain/index.js'
 import { nativeChain } from '../../src/chain/platform/native.js'
 import {
-  BlockNotFoundError,
+  RecordNotFoundError,
   ClosedError,
   InternalError,
   ProtocolError,
@@ -188,7 +188,7 @@ describe('read/1', () => {
     })
 
     expect(await rejection(all(read({ stream: someId(9) })))).to.be.instanceOf(StreamNotFoundError)
-    expect(await rejection(all(read({ from: { type: 'height', height: 5 } })))).to.be.instanceOf(BlockNotFoundError)
+    expect(await rejection(all(read({ from: { type: 'height', height: 5 } })))).to.be.instanceOf(RecordNotFoundError)
     const events: string[] = []
     const err = await rejection((async () => {
       for await (const event of read({ waitMs: 0, limit: 0 })) {

@@ -16,7 +16,7 @@ import { readPartition } from '../features/kafka/read-partition.js'
 import { brokersAt, TransactionalClient } from '../features/kafka/transactional-client.js'
 import { adminAt, HTTP_WRITERS, SHARE_GROUP } from './features.js'
 import { USER } from './release.js'
-import type { Client, Settings, Stream, StreamBlock, StreamRecord } from '../../src/api/index.js'
+import type { Client, Settings, Stream, StreamRecord, RecordParts } from '../../src/api/index.js'
 import type { Running } from './release.js'
 
 export const ERASURES_FILE = 'erased.erasures.json'
@@ -51,12 +51,12 @@ export interface Records {
 
 export const textOf = (bytes: Uint8Array | undefined): string => Buffer.from(bytes ?? []).toString().trimEnd()
 
-async function recordsOf (blocks: AsyncIterable<StreamBlock>, { content }: Settings): Promise<Records> {
+async function recordsOf (blocks: AsyncIterable<StreamRecord>, { content }: Settings): Promise<Records> {
   const hash = createHash('sha256')
   const hex = (bytes: Uint8Array | undefined): string | undefined => bytes && Buffer.from(bytes).toString('hex')
   const list = (await collect(blocks)).map(block => {
-    const { key, value, headers, time }: StreamRecord = content === 'records'
-      ? block.record()
+    const { key, value, headers, time }: RecordParts = content === 'records'
+      ? block.parts()
       : { value: block.data, headers: [] }
     const named = headers.map(header => [header.name, hex(header.value)])
     hash.update(JSON.stringify([block.token, block.timestamp, hex(key), hex(value), named, time]))
@@ -127,15 +127,15 @@ export const OF_CLUSTER: Readonly<Record<string, (client: Client, running: Runni
 
   async groups (client) {
     const group = (await client.openStream('orders')).group('billing')
-    const { order, floor, lagBlocks } = await group.info()
+    const { order, floor, lagRecords } = await group.info()
     const deadLetters = (await group.deadLetters()).map(({ height, reason }) => ({ height, reason }))
-    return { order, floor, lagBlocks, deadLetters }
+    return { order, floor, lagRecords, deadLetters }
   },
 
   async pipelines (client) {
     const pipeline = (await client.openStream('piped')).pipeline('copy')
     const { source, upTo } = await pipeline.info()
-    return { source, upTo, blocks: (await pipeline.verify()).blocks }
+    return { source, upTo, blocks: (await pipeline.verify()).records }
   },
 
   async permissions (client) {
@@ -167,8 +167,8 @@ export const OF_CLUSTER: Readonly<Record<string, (client: Client, running: Runni
   },
 
   async 'share groups' (client) {
-    const { floor, lagBlocks } = await (await client.openStream('jobs')).group(`share.${SHARE_GROUP}`).info()
-    return { floor, lagBlocks }
+    const { floor, lagRecords } = await (await client.openStream('jobs')).group(`share.${SHARE_GROUP}`).info()
+    return { floor, lagRecords }
   },
 
   async 'records by header' (client) {
@@ -248,7 +248,7 @@ export async function describeStore (location: string, acceptErased: boolean): P
   const described: Record<string, unknown> = {}
   for (const { name, stream: id } of await store.listStreams()) {
     const stream = await store.openStream(id)
-    const { from, to, blocks, erased, locked, survivors } = await stream.verify()
+    const { from, to, entries: blocks, erased, locked, survivors } = await stream.verify()
     // `verify` has checked the survivors against the hashes of their compaction.
     const records = survivors == null
       ? (await recordsOf(stream.stream(), stream.settings)).sha256
@@ -274,12 +274,12 @@ export async function describeProofs (folder: string, { ids, recoveries }: Conte
     const [bytes, options] = [await readFile(join(folder, file)), { stream: ids[name]!, recoveries: recoveries[name]! }]
     if (file === ERASURES_FILE) {
       described[file] = (await verifyErasureFile(bytes, verifySignature, options)).map(one => ({
-        isConfirmed: one.isStreamConfirmed && one.isSignedByShards,
+        isConfirmed: one.isStreamConfirmed && one.isSignedByMajority,
         erasures: one.erasures,
         statements: one.statements.length
       }))
     } else {
-      const { isStreamConfirmed, blocks } = await verifyProofFile(bytes, verifySignature, options)
+      const { isStreamConfirmed, records: blocks } = await verifyProofFile(bytes, verifySignature, options)
       described[file] = { isStreamConfirmed, blocks: blocks.map(({ token, data }) => `${token}, ${data.length} bytes`) }
     }
   }

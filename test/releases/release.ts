@@ -39,7 +39,7 @@ export async function optionsIn (home: string, nodes = NODES): Promise<LocalOpti
   const ports = await freePorts(2 * nodes)
   const passwordSecret = join(home, KAFKA_SECRET_FILE)
 
-  return { kafkaPorts: ports.slice(0, nodes), httpPorts: ports.slice(nodes), passwordSecret, http: '0' }
+  return { kafkaPorts: ports.slice(0, nodes), httpPorts: ports.slice(nodes), passwordSecret, metrics: '0' }
 }
 
 /** Starts the unpacked nodes. */

@@ -27,7 +27,7 @@ export function genesisOf (
       name: 'test',
       replication: nodes.length,
       segmentBytes: 64 * 1024,
-      frameBytesMax: 1024 * 1024,
+      batchBytesMax: 1024 * 1024,
       durability,
       writers: ['*'],
       readers: ['*'],

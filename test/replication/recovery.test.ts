@@ -286,7 +286,7 @@ describe('a recovery', () => {
           .to.be.instanceOf(RecoveryNotAcceptedError).and.include({ id, key: KEY, timestamp, cut: 43 })
         const proven = await verifyProofFile(file, verifySignature, { recoveries: [id] })
         expect(proven.recoveries.map(each => each.id)).to.deep.equal([id])
-        expect(proven.blocks.map(block => block.height)).to.deep.equal([height])
+        expect(proven.records.map(block => block.height)).to.deep.equal([height])
       }
     })
 

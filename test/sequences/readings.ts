@@ -9,7 +9,7 @@ import { collect } from '../cluster/keyed-records.js'
 import { envelopesIn } from '../features/http-api/http-client.js'
 import { valuesByKey } from './model.js'
 import { CHAT_PREFIX, CUSTOMERS, KEYS, ZONES } from './operations.js'
-import type { Client, Stream, StreamBlock } from '../../src/api/surface.js'
+import type { Client, Stream, StreamRecord } from '../../src/api/surface.js'
 import type { HttpClient } from '../features/http-api/http-client.js'
 import type { KafkaClient } from './kafka-client.js'
 import type { Seen, StreamModel, Written } from './model.js'
@@ -19,7 +19,7 @@ const FETCH_ERRORS: Readonly<Record<NonNullable<Written['gone']>, readonly strin
   trimmed: ['TrimmedError', 'CompactedError'],
   compacted: ['CompactedError', 'TrimmedError'],
   erased: ['ErasedError', 'TrimmedError', 'CompactedError'],
-  lost: ['LostBlocksError', 'BlockNotFoundError', 'TrimmedError', 'CompactedError']
+  lost: ['LostRecordsError', 'RecordNotFoundError', 'TrimmedError', 'CompactedError']
 }
 const RESUME_EVERY = 9
 /** an old Kafka consumer, and one that accepts zstd */
@@ -27,8 +27,8 @@ const FETCH_VERSIONS = [4, 11]
 /** the first version of Fetch that names the consumer's zone */
 const RACK_VERSION = 11
 
-export function seenOf (block: StreamBlock): Seen {
-  const { key, value } = block.record()
+export function seenOf (block: StreamRecord): Seen {
+  const { key, value } = block.parts()
   const { partition, height, token } = block
 
   return {
@@ -44,7 +44,7 @@ export async function readAll (stream: Stream): Promise<Seen[]> {
   return (await collect(stream.stream({ fresh: true }))).map(block => {
     const seen = seenOf(block)
     expect(seen.partition, `the partition of ${seen.key} at ${seen.height}, by the count of its segment`)
-      .to.equal(partitionOfKey(block.record().key!, block.partitions))
+      .to.equal(partitionOfKey(block.parts().key!, block.partitions))
     return seen
   })
 }
@@ -204,7 +204,7 @@ export const READINGS: Readonly<Record<string, (reading: Reading) => Promise<voi
     for (const [token, proof] of unverified) {
       proof.verifiedWith = recoveries.length
       const { height, key } = records.find(({ seen }) => seen?.token === token)!.seen!
-      const { blocks, isStreamConfirmed } = await verifyProofFile(proof.file, verifySignature, {
+      const { records: blocks, isStreamConfirmed } = await verifyProofFile(proof.file, verifySignature, {
         stream: proof.id,
         recoveries
       })

@@ -44,7 +44,7 @@ export async function workAsShareGroup (
         kafka.close()
       }
       const info = await group.info().catch(() => undefined) // The group may still be being created.
-      return info != null && (isPartial || (info.partitions?.[partition] ?? info).lagBlocks === 0)
+      return info != null && (isPartial || (info.partitions?.[partition] ?? info).lagRecords === 0)
     })
   }
   if (!isPartial) {

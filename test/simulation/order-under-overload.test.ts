@@ -35,7 +35,7 @@ const producers = fc.record({
 })
 const scenarios = fc.record({
   isOverloaded: fc.boolean(),
-  blocksPerSecond: fc.option(fc.constantFrom(5, 200), { nil: undefined }),
+  recordsPerSecond: fc.option(fc.constantFrom(5, 200), { nil: undefined }),
   producers: fc.array(producers, { minLength: 1, maxLength: 4, size: 'max' })
 })
 
@@ -114,13 +114,13 @@ function expectInOrder ({ acks, ending }: Producer, sent: readonly Sent[], label
 describe("Kafka producers' requests of mixed sizes, under overload and quotas", () => {
   it('keep their order, and each is carried out or refused, whenever the connection closes', async () => {
     await fc.assert(
-      fc.asyncProperty(scenarios, async ({ isOverloaded, blocksPerSecond, producers }) => {
+      fc.asyncProperty(scenarios, async ({ isOverloaded, recordsPerSecond, producers }) => {
         const cluster = await VirtualCluster.start(1, { closed: true, kafka: gatewayWithSockets })
         try {
           const operator = await cluster.operator()
-          const settings = { content: 'records', blockBytesMax: 2 * LARGE_BYTES } as const
+          const settings = { content: 'records', recordBytesMax: 2 * LARGE_BYTES } as const
           const streams = await Promise.all(TOPICS.map(async name => await operator.createStream(name, settings)))
-          const quota = blocksPerSecond == null ? undefined : { blocksPerSecond }
+          const quota = recordsPerSecond == null ? undefined : { recordsPerSecond }
           await operator.access.grant(onlyGiven({ subject: ANONYMOUS, rights: ['append'], streams: '*', quota }))
           await Promise.all(streams.map(async stream => await stream.append({ value: 'first' })))
           if (isOverloaded) {

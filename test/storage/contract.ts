@@ -6,7 +6,7 @@ import {
   ClosedError,
   CorruptSegmentError,
   InvariantError,
-  NoRoomError,
+  NoSpaceError,
   UnknownSegmentError
 } from '../../src/base/errors.js'
 import { SignedStream } from '../chain/signed-stream.js'
@@ -491,12 +491,12 @@ export function storageContract (make: (clock: Clock) => Promise<Bench>): void {
         () => undefined,
         (err: unknown) => err
       )
-      expect(refused).to.be.instanceOf(NoRoomError)
+      expect(refused).to.be.instanceOf(NoSpaceError)
       expect(refused).to.include({ neededBytes: 2 * ROOM_BYTES, availableBytes: ROOM_BYTES })
       await bench.storage.reserve({ ...reservation, capacity: ROOM_BYTES })
       const other = segmentHeader({ name: 'others' })
       const refusedToo = await bench.storage.create(other).then(() => undefined, (err: unknown) => err)
-      expect(refusedToo).to.be.instanceOf(NoRoomError)
+      expect(refusedToo).to.be.instanceOf(NoSpaceError)
       await bench.storage.create(header)
       expect(bench.storage.roomBytes).to.equal(ROOM_BYTES - 65536)
     })

@@ -81,7 +81,7 @@ function describe (
       name: shape.name,
       replication: 1,
       segmentBytes: shape.capacity,
-      frameBytesMax: 1024 * 1024,
+      batchBytesMax: 1024 * 1024,
       durability: shape.durability,
       content: shape.content,
       erasable: shape.erasable,

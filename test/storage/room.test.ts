@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { NoRoomError } from '../../src/base/errors.js'
+import { NoSpaceError } from '../../src/base/errors.js'
 import { Room } from '../../src/storage/room/room.js'
 import { SegmentFiles } from '../../src/storage/segments/segment-files.js'
 
@@ -71,7 +71,7 @@ describe('the free space of a disk', () => {
 
       expect(() => {
         room.promise({ bytes: 100, writtenBytes: 0 })
-      }).to.throw(NoRoomError, explanation)
+      }).to.throw(NoSpaceError, explanation)
     })
   }
 })

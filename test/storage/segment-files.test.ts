@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { expect } from 'chai'
 import { BlockKind, fillFrame, FRAME_BYTES_MAX, idToHash } from '../../src/chain/index.js'
-import { CorruptSegmentError, InvariantError, NoRoomError, StorageError } from '../../src/base/errors.js'
+import { CorruptSegmentError, InvariantError, NoSpaceError, StorageError } from '../../src/base/errors.js'
 import { DiskStorage } from '../../src/storage/disk-storage.js'
 import { FileDisk } from '../../src/storage/disk/file-disk.js'
 import { finishIndex } from '../../src/storage/segments/finish-index.js'
@@ -257,7 +257,7 @@ eachMaps(maps => {
     it('are not created if the disk is too full, and leave nothing behind', async () => {
       await storage.close()
       storage = await openFileStorage(folder, { maps, roomBytes: 100 * 1024 })
-      expect(await refused(storage.create(header))).to.be.instanceOf(NoRoomError)
+      expect(await refused(storage.create(header))).to.be.instanceOf(NoSpaceError)
       await storage.close()
       const disk = new SmallDisk(folder, maps, 100)
       storage = await DiskStorage.open({ folder, disk, values: await openState(folder) }, { roomBytes: 2 * MiB })

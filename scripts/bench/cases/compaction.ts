@@ -128,7 +128,7 @@ async function write (stream: Stream, keys: number, updates: number, bytes: numb
 
 async function read (stream: Stream): Promise<void> {
   for await (const block of stream.stream()) {
-    block.record()
+    block.parts()
   }
 }
 

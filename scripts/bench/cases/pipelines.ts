@@ -1,6 +1,6 @@
 import { connect } from '../../../src/api/connect.js'
 import { SELF } from '../harness/figure.js'
-import type { StreamBlock } from '../../../src/api/surface.js'
+import type { StreamRecord } from '../../../src/api/surface.js'
 import type { BenchCase } from '../harness/case.js'
 import type { Member } from '../harness/member.js'
 
@@ -68,7 +68,7 @@ async function restarts (member: Member, from: string, times: number): Promise<n
   const source = await client.openStream(from)
   const target = await client.createStream(member.newTopic(), { content: 'bytes', replication: COPIES })
   const wanted = Buffer.from('wanted')
-  const map = ({ data }: StreamBlock): Uint8Array | undefined => wanted.equals(data) ? data : undefined
+  const map = ({ data }: StreamRecord): Uint8Array | undefined => wanted.equals(data) ? data : undefined
   const { end } = await source.tail()
   const stopping = new AbortController()
   await source.pipe(target, {

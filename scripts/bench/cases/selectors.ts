@@ -104,7 +104,7 @@ async function compareWithScan (bench: Bench): Promise<void> {
   const scan = async (): Promise<void> => {
     let found = 0
     for await (const block of stream.stream()) {
-      found += toText(block.record().headers[1]!.value!) === 'customer-0' ? 1 : 0
+      found += toText(block.parts().headers[1]!.value!) === 'customer-0' ? 1 : 0
     }
     checkCount(found, MATCHES)
   }

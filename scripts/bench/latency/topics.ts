@@ -70,12 +70,12 @@ function topicOfStreams (streams: readonly Stream[], row: LatencyRow, arrived: O
 
   const read = async (stream: Stream, signal: AbortSignal): Promise<void> => {
     if (row.to === 'group') {
-      await stream.group(`from-${written}`).consume(({ block }) => arrived(block.data), { signal })
+      await stream.group(`from-${written}`).consume(({ record: block }) => arrived(block.data), { signal })
       return
     }
     const { end } = await stream.tail()
     for await (const batch of stream.frames({ from: end, follow: true, signal })) {
-      for (const { data } of batch.blocks()) {
+      for (const { data } of batch.records()) {
         arrived(data)
       }
     }

@@ -82,7 +82,7 @@ export const open: OpenConnection<CatenaryTarget & CatenaryMode> = async (
       const stream = await client.openStream(topic)
       let seen = 0
       await stream.group(group, { order }).consumeBatch(deliveries => {
-        deliveries.forEach(({ block: { data } }) => {
+        deliveries.forEach(({ record: { data } }) => {
           onRecord(data)
         })
         seen += deliveries.length
@@ -139,7 +139,7 @@ export const open: OpenConnection<CatenaryTarget & CatenaryMode> = async (
 async function handOut (stream: Stream, options: Parameters<Stream['frames']>[0], onRecord: OnRecord): Promise<number> {
   let seen = 0
   for await (const batch of stream.frames(options)) {
-    for (const { data } of batch.blocks()) {
+    for (const { data } of batch.records()) {
       onRecord(data)
       seen++
     }

@@ -11,7 +11,7 @@ export const scraped: Subject = {
 
   async start (copies, folder) {
     const ports = await freePorts(copies)
-    const running = await startCatenary(copies, folder, index => ['--http', String(ports[index])])
+    const running = await startCatenary(copies, folder, index => ['--metrics', String(ports[index])])
     let failure: Error | undefined
     const timer = setInterval(() => {
       Promise.all(ports.map(async port => await (await fetch(`http://127.0.0.1:${port}/metrics`)).text())).catch(

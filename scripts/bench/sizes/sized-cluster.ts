@@ -38,7 +38,7 @@ export class SizedCluster {
       clusterFile: join(data, CLUSTER_FILE),
       data: nodeFolder(data, index),
       logFile: `${nodeFolder(data, index)}.log`,
-      settings: ['--http', `${port}`]
+      settings: ['--metrics', `${port}`]
     }))
   }
 

@@ -64,8 +64,8 @@ class Nodes {
         await createNode({
           cluster: this.#cluster,
           data: this.data(index),
-          http: String(this.#ports[index]),
-          roomBytes: ROOM_BYTES,
+          metrics: String(this.#ports[index]),
+          diskSpaceBytes: ROOM_BYTES,
           repairDelayMs: 500,
           ...options
         })
@@ -122,8 +122,8 @@ export async function provokeLosses (): Promise<void> {
   const prometheus = await Prometheus.start(nodes.http, true)
   try {
     await nodes.start([0, 1])
-    await nodes.start([2], { roomBytes: GIB })
-    await prometheus.fires('CatenaryRoomLow')
+    await nodes.start([2], { diskSpaceBytes: GIB })
+    await prometheus.fires('CatenaryDiskSpaceLow')
 
     await using client = await nodes.connect()
     await client.createStream('whole', { content: 'bytes', replication: 3, segmentBytes: SEGMENT_BYTES })
@@ -135,14 +135,14 @@ export async function provokeLosses (): Promise<void> {
     await fillSegment(single)
     const holder = await flipBit(nodes, single.id)
     await client.scrub()
-    await prometheus.fires('CatenaryShardQuarantined')
+    await prometheus.fires('CatenaryCopyQuarantined')
     await nodes.empty(holder)
     await prometheus.fires('CatenarySegmentsMissing')
 
     await nodes.stop([2])
     await prometheus.fires('CatenaryNodeDown')
     await prometheus.fires('CatenaryMemberAway')
-    await prometheus.fires('CatenaryShortOfShards')
+    await prometheus.fires('CatenaryOpenSegmentShort')
     await prometheus.fires('CatenaryTooFewCopies')
     await nodes.stop([1])
     await prometheus.fires('CatenaryQuorumLost')
@@ -224,7 +224,7 @@ export async function provokeSlowDisk (): Promise<void> {
   const testnet = await startTestnet({
     nodes: 1,
     data: join(folder, 'testnet'),
-    settings: () => ['--http', String(port)],
+    settings: () => ['--metrics', String(port)],
     command: () => ['env', `LD_PRELOAD=${library}`, `SLOW_SYNC_FILE=${slowness}`]
   })
   const prometheus = await Prometheus.start([`http://127.0.0.1:${port}`], true)
@@ -269,7 +269,7 @@ export async function provokeFileLimit (): Promise<void> {
   const testnet = await startTestnet({
     nodes: 1,
     data: folder,
-    settings: () => ['--http', String(port)]
+    settings: () => ['--metrics', String(port)]
   })
   const prometheus = await Prometheus.start([`http://127.0.0.1:${port}`], true)
   try {

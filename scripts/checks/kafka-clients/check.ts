@@ -212,7 +212,7 @@ async function check (name: string, client: ClientProgram, example: string): Pro
   const written = await Promise.all(partitions.map(async stream => {
     const values: number[] = []
     for await (const block of stream.stream({ from: 0, until: 'end' })) {
-      values.push(Number(toText(block.record().value!)))
+      values.push(Number(toText(block.parts().value!)))
     }
     if (values.some((value, at) => at > 0 && value < values[at - 1]!)) {
       throw new Error('records of a partition are not in the order in which they were written')
@@ -248,7 +248,7 @@ async function ship ({ command, file }: ClientProgram): Promise<void> {
       await delay(LOOK_EVERY_MS)
       arrived = []
       for await (const block of stream.stream({ from })) {
-        arrived.push(toText(block.record().value!))
+        arrived.push(toText(block.parts().value!))
       }
     }
     if (!lines.every((line, index) => arrived[index]?.includes(line) === true)) {

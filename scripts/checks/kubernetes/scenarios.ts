@@ -49,7 +49,7 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
   'seal-segments': {
     pauseMsMax: WITH_MAJORITY_MS,
     run: async () => {
-      await inClientPod('catenary stream create bulk --segment-size 2MiB --frame-size 64KiB')
+      await inClientPod('catenary stream create bulk --segment-size 2MiB --batch-size 64KiB')
       const [followed] = await Promise.all([
         inClientPod('catenary follow bulk --from start --limit 200000 | sha256sum'),
         inClientPod(`${BULK} | catenary append bulk`)

@@ -24,7 +24,7 @@ if (role === 'sender') {
   })
 } else {
   const counts = (await client.openStream('counts')).table()
-  await webhooks.group('count').consume(async ({ block }) => {
+  await webhooks.group('count').consume(async ({ record: block }) => {
     const { repository } = JSON.parse(block.text()) as Webhook
     await counts.update(repository, latest => String(Number(latest?.text() ?? 0) + 1), { id: block.token })
   }, { concurrency: HANDLERS })

@@ -190,7 +190,7 @@ function compareBatches (seed: number): void {
   const records = alone(mutated([kafkaRecords], { seed }))
   const content: Content = seed % 4 === 0 ? 'bytes' : 'records'
   const batch = { count: 1 + seed % 3, codec: 0, baseTime: seed % 5 === 0 ? -1 : 1_700_000_000_000, records }
-  const options = { content, frameBytesMax: seed % 7 === 0 ? 2048 : 65_536, sequence: 0 }
+  const options = { content, batchBytesMax: seed % 7 === 0 ? 2048 : 65_536, sequence: 0 }
   const dataOf = (frames: readonly Frame[] | undefined): string | undefined =>
     frames?.flatMap(frame => [...frame.data()].map(data => Buffer.from(data).toString('hex'))).join()
   const found = dataOf(toFramesNatively(records, batch, options))

@@ -14,8 +14,8 @@ await Promise.all(Array.from({ length: CLIENTS }, async () => {
     const accounts = await Promise.all(ACCOUNTS.map(async name => await client.openStream(name)))
     const group = (await client.openStream(TRANSFERS)).group(TELLERS.name, TELLERS.options)
     await group.consume(async delivery => {
-      const { from, to, amount } = delivery.block.json<Transfer>()!
-      const transfer = delivery.block.height
+      const { from, to, amount } = delivery.record.json<Transfer>()!
+      const transfer = delivery.record.height
       await client.transaction(tx => {
         tx.append(accounts[from]!, { value: json({ transfer, amount: -amount } satisfies Entry) })
         tx.append(accounts[to]!, { value: json({ transfer, amount } satisfies Entry) })

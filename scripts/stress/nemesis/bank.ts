@@ -41,8 +41,8 @@ export async function startBank (client: Client, { cluster, peers, folder, seed 
     finish: async () => {
       // a transaction acknowledges its transfer last, so all entries exist by then
       await runners.finish(async () => {
-        const { lagBlocks } = await source.group(TELLERS.name).info()
-        return lagBlocks === 0 ? undefined : `${lagBlocks} transfers are left`
+        const { lagRecords } = await source.group(TELLERS.name).info()
+        return lagRecords === 0 ? undefined : `${lagRecords} transfers are left`
       })
       const { transfers, sum, wrong } = await audit(source, accounts)
 

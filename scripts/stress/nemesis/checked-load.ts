@@ -1,7 +1,7 @@
 import { setMaxListeners } from 'node:events'
 import { setTimeout as delay } from 'node:timers/promises'
 import { CatenaryError } from '../../../src/base/errors.js'
-import type { Stream, StreamBlock } from '../../../src/api/surface.js'
+import type { Stream, StreamRecord } from '../../../src/api/surface.js'
 import type { RecordChecker } from './record-checker.js'
 import type { Workload } from './runners.js'
 
@@ -56,7 +56,7 @@ export class CheckedLoad implements Workload {
   }
 
   /** Polls a stream from its start until the load stops, and passes each block on. */
-  async poll (stream: Stream, onBlock: (block: StreamBlock) => void): Promise<void> {
+  async poll (stream: Stream, onBlock: (block: StreamRecord) => void): Promise<void> {
     const signal = this.stopped
     for (let after: string | undefined; !signal.aborted; await delay(READ_EVERY_MS)) {
       const blocks = await stream.poll({ after, signal }).catch((err: unknown) => {

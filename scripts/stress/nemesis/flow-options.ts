@@ -1,4 +1,4 @@
-import type { StreamBlock } from '../../../src/api/surface.js'
+import type { StreamRecord } from '../../../src/api/surface.js'
 
 export interface FlowOptions {
   readonly cluster: string
@@ -17,12 +17,12 @@ export const FLOW_GROUP = {
 export const FLOW_PIPELINES = ['jobs-most', 'jobs-few', 'jobs-all'] as const
 
 /** What a pipeline makes of a job: something else of each, or nothing. */
-export function mapOf (pipeline: string): (block: StreamBlock) => string | undefined {
+export function mapOf (pipeline: string): (block: StreamRecord) => string | undefined {
   const isKept = { 'jobs-most': (n: number) => n % 4 !== 3, 'jobs-few': (n: number) => n % 100 === 0 }[pipeline] ??
     (() => true)
 
   return block => {
-    const n = Number(Buffer.from(block.record().value!).toString())
+    const n = Number(Buffer.from(block.parts().value!).toString())
     return isKept(n) ? `${pipeline} of ${n}` : undefined
   }
 }

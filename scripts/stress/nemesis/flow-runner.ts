@@ -16,7 +16,7 @@ await Promise.all([
   ...Array.from({ length: MEMBERS }, async (_, member) => {
     await again(async () => {
       const group = (await client.openStream(FLOW_SOURCE)).group(FLOW_GROUP.name, FLOW_GROUP.options)
-      await group.consume(async ({ block }) => {
+      await group.consume(async ({ record: block }) => {
         // noted when it begins, by a call that a kill can't take back
         appendFileSync(file, `${Date.now()} ${process.pid}/${member} ${block.height}\n`)
         await delay(Math.random() * HANDLE_MS_MAX)

@@ -88,16 +88,16 @@ class Flows implements Workload {
 
   async #whatIsLeft (): Promise<string | undefined> {
     const { end } = await this.#source.tail()
-    const { lagBlocks, paused } = await this.#source.group(FLOW_GROUP.name).info()
+    const { lagRecords, paused } = await this.#source.group(FLOW_GROUP.name).info()
     const places = await Promise.all(
       FLOW_PIPELINES.map(async name => (await (await this.#client.openStream(name)).pipeline(name).info()).upTo)
     )
-    if (lagBlocks === 0 && places.every(upTo => Number(upTo) >= end)) {
+    if (lagRecords === 0 && places.every(upTo => Number(upTo) >= end)) {
       return undefined
     }
     const pause = paused === '' ? '' : `, which is paused: ${paused}`
 
-    return `${lagBlocks} blocks are left to the group${pause}, and the pipelines are at ${places.join(', ')} of ${end}`
+    return `${lagRecords} blocks are left to the group${pause}, and the pipelines are at ${places.join(', ')} of ${end}`
   }
 
   async #checkGroup (handled: ReadonlyArray<{ readonly atMs: number, readonly height: number }>): Promise<void> {
@@ -118,7 +118,7 @@ class Flows implements Workload {
     const before = new Map<string, number>()
     for await (const block of this.#source.stream()) {
       const { height } = block
-      const key = Buffer.from(block.record().key!).toString()
+      const key = Buffer.from(block.parts().key!).toString()
       const atMs = firstMs.get(height) ?? Infinity
       const problem = acknowledged.get(height) !== 1
         ? `was acknowledged ${acknowledged.get(height) ?? 0} times`

@@ -107,7 +107,7 @@ async function run (): Promise<Report> {
     command: index => [...network?.command(index) ?? [], ...clocks.command(index)],
     settings: index => [
       ...['--kafka', kafkaServers[index]!],
-      ...['--http', httpServers[index]!],
+      ...['--metrics', httpServers[index]!],
       ...['--http-api', httpApiServers[index]!]
     ]
   })

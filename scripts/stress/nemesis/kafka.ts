@@ -196,7 +196,7 @@ async function checkWritten (streams: readonly Stream[], written: ReadonlyMap<st
     const next = new Map([...written.keys()].map(producer => [producer, partition]))
     const own: number[] = []
     for await (const block of stream.stream({ from: 0, until: 'end' })) {
-      const [producer, number] = Buffer.from(block.record().value!).toString().split(' ') as [string, string]
+      const [producer, number] = Buffer.from(block.parts().value!).toString().split(' ') as [string, string]
       own.push(block.height)
       if (Number(number) !== next.get(producer)) {
         wrong.push(`partition ${partition} has ${number} of ${producer}, not ${next.get(producer)}`)

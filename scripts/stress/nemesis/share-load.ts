@@ -60,9 +60,9 @@ export async function startShareLoad (
 
   const check = async (): Promise<ShareChecker> => new ShareChecker(clients, (await readFile(file, 'utf8')).split('\n'))
   const whatIsLeft = async (): Promise<string | undefined> => {
-    const { lagBlocks } = await source.group(`share.${GROUP}`).info()
-    if (lagBlocks > 0) {
-      return `the share group has a lag of ${lagBlocks}`
+    const { lagRecords } = await source.group(`share.${GROUP}`).info()
+    if (lagRecords > 0) {
+      return `the share group has a lag of ${lagRecords}`
     }
     const missing = (await check()).missing(await keysIn(source), await keysIn(deadLetters))
 
@@ -110,7 +110,7 @@ async function keysIn ({ partitions }: Stream): Promise<Set<string>> {
   const keys = new Set<string>()
   for (const partition of partitions) {
     for await (const block of partition.stream({ from: 0, until: 'end' })) {
-      keys.add(Buffer.from(block.record().key ?? []).toString())
+      keys.add(Buffer.from(block.parts().key ?? []).toString())
     }
   }
 

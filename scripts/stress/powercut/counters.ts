@@ -35,7 +35,7 @@ export class Counters {
     await this.#stream.compact()
     const read = new Map<string, number[]>()
     for await (const block of this.#stream.stream()) {
-      const key = toText(block.record().key!)
+      const key = toText(block.parts().key!)
       read.set(key, [...read.get(key) ?? [], Number(block.text())])
     }
 

@@ -284,7 +284,7 @@ export const ATTACKS: Readonly<Record<string, Attack>> = {
       await client.createStream(`${GUESTS}${randomBytes(8).toString('hex')}`, {
         content: 'bytes',
         segmentBytes: SEGMENT_BYTES_MIN,
-        frameBytesMax: 4096
+        batchBytesMax: 4096
       })
     }),
 
@@ -341,7 +341,7 @@ export const ATTACKS: Readonly<Record<string, Attack>> = {
       made ??= client.createStream(`${GROUPED}${randomBytes(8).toString('hex')}`, {
         content: 'bytes',
         segmentBytes: SEGMENT_BYTES_MIN,
-        frameBytesMax: 4096
+        batchBytesMax: 4096
       })
       await (await made).group(randomBytes(8).toString('hex')).create()
     })

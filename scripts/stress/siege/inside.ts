@@ -62,7 +62,7 @@ const testnet = await startTestnet({
   nodes: NODES,
   data: join(options.folder, 'testnet'),
   listen: network == null ? undefined : index => network.listen(index),
-  settings: index => ['--http', http[index]!, '--kafka', kafka[index]!],
+  settings: index => ['--metrics', http[index]!, '--kafka', kafka[index]!],
   command: index => [...network?.command(index) ?? [], 'env', `NODE_OPTIONS=--import=${COLLECT}`]
 })
 let isOver = false
@@ -109,7 +109,7 @@ async function siege (testnet: Testnet): Promise<string[]> {
     subject: '*',
     rights: ['append'],
     streams: 'open',
-    quota: { bytesPerSecond: MIB, blocksPerSecond: GUESTS_BLOCKS_PER_SECOND }
+    quota: { bytesPerSecond: MIB, recordsPerSecond: GUESTS_BLOCKS_PER_SECOND }
   })
   await operator.access.grant({
     subject: '*',

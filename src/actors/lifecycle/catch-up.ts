@@ -16,7 +16,7 @@ import {
 import {
   BrokenChainError,
   BusyError,
-  CommittedBlocksLostError,
+  CommittedRecordsLostError,
   TrimmedError,
   UnknownSegmentError
 } from '../../base/errors.js'
@@ -113,7 +113,7 @@ export class ShardCatchUp {
    * Appends a recovery's frames, if this shard has all blocks below the cut. It may be their only copy, so it must not
    * discard them in order to copy the segment. Returns false if it lacks some, and for any other seal.
    *
-   * @throws {CommittedBlocksLostError} if it has committed data beyond the cut
+   * @throws {CommittedRecordsLostError} if it has committed data beyond the cut
    */
   async #completeRecovery (owner: SegmentOwner, { certificate, markedCommitEnd }: CatchUpOptions): Promise<boolean> {
     const { store } = owner
@@ -122,7 +122,7 @@ export class ShardCatchUp {
       return false
     }
     if (markedCommitEnd > last.recovery.cut) {
-      throw new CommittedBlocksLostError(owner.segment, last.recovery.cut, markedCommitEnd)
+      throw new CommittedRecordsLostError(owner.segment, last.recovery.cut, markedCommitEnd)
     }
     await owner.ended()
     const frames = await framesAfterCut(
@@ -162,7 +162,7 @@ export function dataEndBelow (store: SegmentStore, end: Height): Height {
  * if the signal aborts first.
  *
  * @throws {StorageError} from this shard's own disk; {@link TrimmedError} if the segment was trimmed meanwhile; {@link
- * CommittedBlocksLostError} if the seal's history lacks blocks that are committed here
+ * CommittedRecordsLostError} if the seal's history lacks blocks that are committed here
  */
 async function bringToSeal (options: CatchUpOptions): Promise<boolean> {
   const { certificate, from, clock, log, signal, store } = options
@@ -171,7 +171,7 @@ async function bringToSeal (options: CatchUpOptions): Promise<boolean> {
   }
 
   if (certificate.end < options.markedCommitEnd) {
-    throw new CommittedBlocksLostError(certificate.segment, certificate.end, options.markedCommitEnd)
+    throw new CommittedRecordsLostError(certificate.segment, certificate.end, options.markedCommitEnd)
   }
 
   const isFinal = (err: unknown): boolean => !(err instanceof UnknownSegmentError)
@@ -190,7 +190,7 @@ async function bringToSeal (options: CatchUpOptions): Promise<boolean> {
         }
         await store.sync()
         if (err instanceof BrokenChainError && await hasOtherHistory(peer, options).catch(() => false)) {
-          throw new CommittedBlocksLostError(certificate.segment, store.header.descriptor.baseHeight, store.end)
+          throw new CommittedRecordsLostError(certificate.segment, store.header.descriptor.baseHeight, store.end)
         }
         log('could not copy segment %s from %s: %e', certificate.segment, peer, err)
       }

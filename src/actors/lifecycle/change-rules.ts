@@ -152,7 +152,7 @@ const RULES: Record<ChangeKind, Rule> = {
       )
       : `this node's catalog hasn't admitted ${unknown.peerId} yet`
 
-    return reason == null ? undefined : new BusyError(`${settings.name} can't get these shards: ${reason}`)
+    return reason == null ? undefined : new BusyError(`${settings.name} can't get these copies: ${reason}`)
   },
 
   settings ({ descriptor: { settings } }, { successor }, { request, allowed, partitions }) {

@@ -164,7 +164,7 @@ export class Roll {
    */
   async untilKnown (owner: SegmentOwner, certificate: Certificate): Promise<void> {
     const { self, peers, clock } = this.#options
-    const limit = { signal: this.#manager.signal, late: () => new DeadlineError('a shard is slow') }
+    const limit = { signal: this.#manager.signal, late: () => new DeadlineError('a copy is slow') }
 
     await withDeadline(clock, KNOWN_WAIT_MS, limit, async signal => {
       const next = await successorOpenProof(owner.store, owner.openProof, certificate)

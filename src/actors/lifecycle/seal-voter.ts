@@ -81,7 +81,7 @@ export class SealVoter {
     }
     const shard = shards.owner(segment)
     if (shard == null) {
-      throw new BusyError(`This node has no open shard of segment ${segment}`)
+      throw new BusyError(`This node has no open copy of segment ${segment}`)
     }
     // Before it refuses, the voter catches up with the catalog and checks again. For some changes it always catches up,
     // because an outdated catalog could approve withdrawn recovery keys, or a node that is being removed.
@@ -109,7 +109,7 @@ export class SealVoter {
     const failure = (): Error => {
       const reasons = [...failures].map(([peerId, { message }]) => `${peerId}: ${message}`).join('; ') || 'no answer'
       return [...failures.values()].find(isVerdict) ??
-        new BusyError(`No majority of the shards has voted for the seal of segment ${segment} (${reasons})`)
+        new BusyError(`No majority of the copies has voted for the seal of segment ${segment} (${reasons})`)
     }
 
     return await withDeadline(clock, COLLECT_MS, { late: failure }, async signal => {

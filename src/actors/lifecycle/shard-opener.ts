@@ -54,7 +54,7 @@ export class ShardOpener {
    * has returned since: a shard's promises must never be forgotten by creating it again.
    *
    * @throws {InvalidCertificateError} and other errors of `verifyOpenProof`; {@link NotAdmittedError} if no shard
-   * belongs to this node; `TrimmedError`; `StreamRemovedError`; `NoRoomError`
+   * belongs to this node; `TrimmedError`; `StreamRemovedError`; `NoSpaceError`
    */
   async open (request: OpenRequest): Promise<Opened | undefined> {
     const { storage, signer, catalog, segments, sealHistory, events } = this.#options
@@ -94,7 +94,7 @@ export class ShardOpener {
     if (!this.isHere(descriptor)) {
       // This node may have to store the previous segment, although it has no shard of this one.
       events.emit('segment:missed', stream)
-      throw new NotAdmittedError(`${signer.peerId} (${storage.incarnation})`, `the shards of segment ${segment}`)
+      throw new NotAdmittedError(`${signer.peerId} (${storage.incarnation})`, `the copies of segment ${segment}`)
     }
     if (segments.hasLater(stream, descriptor)) {
       events.emit('segment:missed', stream) // it is sealed, so it can only be copied

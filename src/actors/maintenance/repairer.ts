@@ -13,7 +13,7 @@ import {
   BusyError,
   CatenaryError,
   CorruptSegmentError,
-  NoRoomError,
+  NoSpaceError,
   StorageError,
   TrimmedError,
   UnknownSegmentError
@@ -518,7 +518,7 @@ async function checkWhole (store: SegmentStore, { segment, certificate }: ShardR
 
 /** Returns true for errors of this node's own disk: other nodes can still provide the segment. */
 function isOwn (err: unknown): boolean {
-  return err instanceof StorageError || err instanceof NoRoomError
+  return err instanceof StorageError || err instanceof NoSpaceError
 }
 
 function newestFirst (segments: readonly ListedSegment[]): ListedSegment[] {

@@ -5,7 +5,7 @@
  */
 import PQueue from 'p-queue'
 import { decodeSealFrame, firstKeptBy, parseFrame, SealReason, totalsAfter } from '../../chain/index.js'
-import { invariant, NoRoomError } from '../../base/errors.js'
+import { invariant, NoSpaceError } from '../../base/errors.js'
 import { forgetPurged } from '../runtime/forget-purged.js'
 import { Job } from '../runtime/job.js'
 import { mayTrimBefore } from '../sealed/retention.js'
@@ -164,14 +164,14 @@ export class Trimmer extends Job {
    * Reserves disk space. If necessary, deletes trimmed segments before their delay is over, or counts those that the
    * seal with this segment will trim. Optional files give way last.
    *
-   * @throws {NoRoomError}
+   * @throws {NoSpaceError}
    */
   async reserve ({ keptFrom = 0, ...reservation }: RoomRequest): Promise<void> {
     const { storage } = this.#options
     try {
       await this.#withoutTrimmed(async () => await storage.reserve(reservation))
     } catch (err) {
-      if (!(err instanceof NoRoomError)) {
+      if (!(err instanceof NoSpaceError)) {
         throw err
       }
       const comingBytes = this.#bytesBefore(reservation.stream, keptFrom)
@@ -182,7 +182,7 @@ export class Trimmer extends Job {
   /**
    * Runs `work`. If it lacks disk space, deletes trimmed segments and optional files, and runs it again.
    *
-   * @throws {NoRoomError}
+   * @throws {NoSpaceError}
    */
   async withRoom<T> (work: () => Promise<T>): Promise<T> {
     return await this.#withoutOptional(async () => await this.#withoutTrimmed(work))
@@ -198,7 +198,7 @@ export class Trimmer extends Job {
       try {
         return await work()
       } catch (err) {
-        if (!(err instanceof NoRoomError)) {
+        if (!(err instanceof NoSpaceError)) {
           throw err
         }
         if (!await this.#options.storage.giveWay(err.neededBytes - comingBytes) && !await this.#removeDamaged()) {
@@ -229,14 +229,14 @@ export class Trimmer extends Job {
   /**
    * Repeats `work` while it lacks disk space that deleting a trimmed segment before its delay may free.
    *
-   * @throws {NoRoomError} if no trimmed segment is left
+   * @throws {NoSpaceError} if no trimmed segment is left
    */
   async #withoutTrimmed<T> (work: () => Promise<T>): Promise<T> {
     while (true) {
       try {
         return await work()
       } catch (err) {
-        if (!(err instanceof NoRoomError) || !await this.#removeOldest()) {
+        if (!(err instanceof NoSpaceError) || !await this.#removeOldest()) {
           throw err
         }
       }
@@ -362,7 +362,7 @@ export class Trimmer extends Job {
     }
 
     try {
-      log('sealing segment %d of %s early, because its blocks have expired', owner.descriptor.number, owner.stream)
+      log('sealing segment %d of %s early, because its records have expired', owner.descriptor.number, owner.stream)
       await owner.sealEarly(SealReason.trimmed)
     } catch (err) {
       log('could not seal segment %s: %e', owner.segment, err)

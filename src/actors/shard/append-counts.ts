@@ -25,13 +25,13 @@ export class AppendCounts {
     this.#onAcknowledged = onAcknowledged
     this.busy = meter.counter('catenary_busy_total', 'Appends refused because too much waits for the disk')
     this.#blocks = meter.counter(
-      'catenary_appended_blocks_total',
-      'Blocks that this node, as master, placed and acknowledged'
+      'catenary_appended_records_total',
+      'Records that this node, as master, placed and acknowledged'
     )
-    this.#bytes = meter.counter('catenary_appended_bytes_total', 'Bytes of the frames that these blocks came in')
+    this.#bytes = meter.counter('catenary_appended_bytes_total', 'Bytes of the batches that these records came in')
     this.#seconds = meter.seconds(
       'catenary_append_seconds',
-      'From the place that a frame got to its acknowledgement, which waits for a majority unless less was asked for'
+      'From the place that a batch got to its acknowledgement, which waits for a majority unless less was asked for'
     )
   }
 

@@ -108,7 +108,7 @@ export class ForkWatch implements CertificateVerifier {
     const height = await forkedAt(held, certificate)
     if (height == null) {
       throw new InvalidCertificateError(
-        `it is of the block below ${certificate.end}, and the seal of ${certificate.segment} is below ${first.end}`
+        `it is of the record below ${certificate.end}, and the seal of ${certificate.segment} is below ${first.end}`
       )
     }
     await this.#keep({ height, first, second: certificate, foundAt: this.#options.clock.nowMicros() })

@@ -58,7 +58,7 @@ export function refusalError (refusal: Refusal, shard: RefusingShard, request?: 
     case 'untimely':
       return whyUntimely(request?.signingTimes, refusal.timestamp) ?? new MalformedRecordError('it has a wrong time', 0)
     case 'tooLarge':
-      return new TooLargeError('A frame', request?.frame.length ?? 0, refusal.limit)
+      return new TooLargeError('A batch', request?.frame.length ?? 0, refusal.limit)
     case 'invalid':
       return new InvalidArgumentError(refusal.message)
   }

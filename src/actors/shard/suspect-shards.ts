@@ -59,7 +59,7 @@ export class SuspectShards {
   /** Ignores a master that has sent blocks with a time that is too far ahead. */
   ignoreForTime (from: ShardIndex, epoch: number, micros: number): void {
     this.#ignored[from] = { epoch, micros }
-    this.reportImplausible(from, `blocks of ${new Date(micros / 1000).toISOString()}`)
+    this.reportImplausible(from, `records of ${new Date(micros / 1000).toISOString()}`)
   }
 
   /** Ignores a master that has sent a seal without the votes that it needs. */
@@ -73,7 +73,7 @@ export class SuspectShards {
     if (!this.#implausibleShards.includes(from)) {
       this.#implausibleShards.push(from)
       this.#options.log.error(
-        '%s: the shard of %s reports impossible values: %s. Check that node, and the clock of this one',
+        '%s: the copy of %s reports impossible values: %s. Check that node, and the clock of this one',
         this.#shard.name,
         this.#shard.descriptor.shards[from]!.peerId,
         what
@@ -85,7 +85,7 @@ export class SuspectShards {
     if (!this.#cuttingShards.includes(from)) {
       this.#cuttingShards.push(from)
       this.#options.log.error(
-        '%s: refused to cut the committed blocks from height %d on for %s. ' +
+        '%s: refused to cut the committed records from height %d on for %s. ' +
           'That node is faulty, or a majority has lost them. ' +
           'If the stream stops, remove that node, and run: catenary stream recover %s',
         this.#shard.name,

@@ -33,7 +33,7 @@ export function fillFrame (frame: Frame, place: FramePosition): void {
   if (!isPlace(place, frame.count)) {
     throw new InvariantError(
       `no place for ${
-        formatCount(frame.count, 'block')
+        formatCount(frame.count, 'record')
       }: height ${place.height}, time ${place.timestamp}, ${place.prevHash.length} bytes of prevHash`
     )
   }

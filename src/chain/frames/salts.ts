@@ -71,7 +71,7 @@ export function drawSalts (
   if (nativePacks == null || count === 1) {
     spreadSalts(frame, at, perBlock, count === 1 ? drawn : saltsOf(drawn, count))
   } else if (!nativePacks.salt(frame, at, count, perBlock, drawn)) {
-    throw new InvariantError(`the salts of ${formatCount(count, 'block')} could not be drawn`)
+    throw new InvariantError(`the salts of ${formatCount(count, 'record')} could not be drawn`)
   }
   drawn.fill(0) // The seed is wiped, because it would reveal the salts of blocks that are erased later.
 }

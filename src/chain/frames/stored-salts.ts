@@ -78,7 +78,7 @@ export function withStoredSalts (frame: Frame, { salts, erased }: StoredSalts): 
   }
   if (at !== salts.length) {
     throw new InvalidFrameError(
-      `stored salts of ${salts.length} bytes aren't those of ${formatCount(frame.count, 'block')}`,
+      `stored salts of ${salts.length} bytes aren't those of ${formatCount(frame.count, 'record')}`,
       0
     )
   }

@@ -114,7 +114,7 @@ export async function sealByRecovery (request: RecoveryRequest): Promise<Recover
   const { log } = remains
   if (receipt != null && !remains.holds(receipt)) {
     throw new InvalidCertificateError(
-      `the receipt below height ${receipt.end} is not of the remaining blocks, which end at ${log.end}`
+      `the receipt below height ${receipt.end} is not of the remaining records, which end at ${log.end}`
     )
   }
 
@@ -260,7 +260,7 @@ function heightAfterGap (request: RecoveryRequest, log: LogTable): Height {
   const { end, lastTimestamp } = log
   if (now < lastTimestamp) {
     throw new InvalidArgumentError(
-      `Stream ${stream} can't be recovered: its last block is from ${
+      `Stream ${stream} can't be recovered: its last record is from ${
         new Date(lastTimestamp / 1000).toISOString()
       }, which is in the future. Correct this machine's clock`
     )

@@ -146,7 +146,7 @@ export function parsePack (bytes: Uint8Array): Pack {
     throw invalidPack('has an unknown form, codec or flag', PACK_AT.form)
   }
   if (count < 1 || count > framesBytes || !Number.isSafeInteger(pack.end)) {
-    throw invalidPack(`can't have ${formatCount(count, 'block')} at height ${pack.height}`, PACK_AT.count)
+    throw invalidPack(`can't have ${formatCount(count, 'record')} at height ${pack.height}`, PACK_AT.count)
   }
   const batchBytes = length - PACK_HEADER_BYTES - sideBytes
   if (pack.content == null ? batchBytes !== 0 || isCompressed === 0 : batchBytes < BATCH_HEADER_BYTES) {

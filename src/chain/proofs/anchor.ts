@@ -74,20 +74,20 @@ export function verifyAnchor (
   const { end, hash, ...chained } = chainOf(range, blocksBytes, certificate.segment)
   if (from < baseHeight || to < from || to > end) {
     throw new InvalidProofError(
-      `it is for the blocks from ${from} to ${to}, and has those from ${from} to ${end} of a segment that begins at ${baseHeight}`
+      `it is for the records from ${from} to ${to}, and has those from ${from} to ${end} of a segment that begins at ${baseHeight}`
     )
   }
 
   if (end === certificate.end) {
     if (!bytesEqual(hash, certificate.hash) || path.length > 0) {
-      throw new InvalidProofError(`the blocks end at ${end} with another hash than the receipt`)
+      throw new InvalidProofError(`the records end at ${end} with another hash than the receipt`)
     }
   } else {
     const root = end % LEAF_EVERY === 0 && end > baseHeight && end < certificate.end
       ? rootOfPath(hash, leavesBelow(end, baseHeight) - 1, leavesBelow(certificate.end, baseHeight), path)
       : undefined
     if (root == null || !bytesEqual(root, certificate.root)) {
-      throw new InvalidProofError(`the blocks end at ${end}, and do not lead to the receipt's root`)
+      throw new InvalidProofError(`the records end at ${end}, and do not lead to the receipt's root`)
     }
   }
 

@@ -50,8 +50,8 @@ export interface ProvenErasures {
   readonly isStreamConfirmed: boolean
   /** the name in its genesis, which doesn't prove which stream it is */
   readonly name: string
-  /** false if the signers don't include a majority of its newest segment's shards: then they could be anyone */
-  readonly isSignedByShards: boolean
+  /** false if the signers don't include a majority of its newest segment's copies: then they could be anyone */
+  readonly isSignedByMajority: boolean
   readonly erasures: readonly StatedErasure[]
   /** true if the statements also cover earlier erasures, which the file doesn't list */
   readonly hasEarlier: boolean
@@ -72,10 +72,10 @@ export function isErasureFile (start: Uint8Array): boolean {
 
 /**
  * Verifies a file of `encodeErasureFile`, without a cluster. Pass a stream's id, and check `isStreamConfirmed`,
- * `isSignedByShards` and the report's `state`.
+ * `isSignedByMajority` and the report's `state`.
  *
  * @throws {InvalidProofError} {@link InvalidCertificateError} {@link InvalidDescriptorError} naming the invalid part
- * @throws {RecoveryNotAcceptedError} if a stream's shards were named by a recovery whose id wasn't given
+ * @throws {RecoveryNotAcceptedError} if a stream's copies were named by a recovery whose id wasn't given
  */
 export async function verifyErasureFile (
   bytes: Uint8Array,
@@ -138,7 +138,7 @@ async function verifyErasures (
   const listed = { erasures, hasEarlier: earlierDigest != null }
   const stated = { ...identityOf({ genesisBytes, statements }), ...listed, statements, report: reportOf(statements) }
   if (genesisBytes.length === 0) {
-    return { ...stated, isStreamConfirmed: stated.stream === expected, isSignedByShards: false }
+    return { ...stated, isStreamConfirmed: stated.stream === expected, isSignedByMajority: false }
   }
   const first = firstSegment(genesisBytes)
   const { shards } = (await verifySeals(first, seals, verify)).descriptor
@@ -147,9 +147,9 @@ async function verifyErasures (
   const linking = isStreamConfirmed ? await confirmStream(expected, { genesisBytes, seals, link }, verify) : []
   acceptedRecoveries([...linking, ...seals], accepted)
   const signers = new Set(statements.map(({ peerId }) => peerId))
-  const isSignedByShards = shards.filter(({ peerId }) => signers.has(peerId)).length >= majority(shards.length)
+  const isSignedByMajority = shards.filter(({ peerId }) => signers.has(peerId)).length >= majority(shards.length)
 
-  return { ...stated, isStreamConfirmed, isSignedByShards }
+  return { ...stated, isStreamConfirmed, isSignedByMajority }
 }
 
 /** Returns the id and the name of a partition. Those of a removed one are only the nodes' word. */

@@ -19,7 +19,7 @@ export interface PartitionLink {
   readonly genesisBytes: Uint8Array
   readonly seals: readonly CertifiedSeal[]
   /**
-   * the signatures with which the shards of that segment of partition 0 confirm the partition. It is empty if the same
+   * the signatures with which the copies of that segment of partition 0 confirm the partition. It is empty if the same
    * nodes have signed the partition's own certificates
    */
   readonly signatures: readonly ShardSignature[]

@@ -151,7 +151,7 @@ export function chainOf (
       (hasData && (fields[PROVEN.kind] !== BlockKind.data || height >= to)) ||
       flagged >= LENGTH_ERASED + LENGTH_LEFT_OUT
     ) {
-      throw new InvalidProofError(`its block at height ${height} is not what belongs there`)
+      throw new InvalidProofError(`its record at height ${height} is not what belongs there`)
     }
     const saltBytes = hasData ? saltBytesOf(length) : 0
     const body = take(blocksBytes, at, hasData ? saltBytes + length : HASH_BYTES, height)
@@ -183,7 +183,7 @@ export function chainOf (
 
 function take (bytes: Uint8Array, from: number, length: number, height: Height): Uint8Array {
   if (from + length > bytes.length) {
-    throw new InvalidProofError(`its block at height ${height} is incomplete`)
+    throw new InvalidProofError(`its record at height ${height} is incomplete`)
   }
 
   return bytes.subarray(from, from + length)

@@ -188,7 +188,7 @@ async function readProof (
 }
 
 /**
- * Verifies a file with one proof, or several side by side if the blocks are too many for one. Each proof must continue
+ * Verifies a file with one proof, or several side by side if the records are too many for one. Each proof must continue
  * the chain of hashes of the previous proof. Keeps one proof in memory at a time. The file is only valid once the
  * generator has ended.
  *
@@ -393,7 +393,7 @@ function pathOf (bytes: Uint8Array): Uint8Array[] {
 function signaturesOf (fields: Fields): Receipt['signatures'] {
   const signatures = fields.list('signatures')
   if (signatures.length > SHARDS_MAX) {
-    throw new InvalidProofError(`${signatures.length} signatures are more than there can be shards`)
+    throw new InvalidProofError(`${signatures.length} signatures are more than there can be copies`)
   }
 
   return signatures.map(entry => ({

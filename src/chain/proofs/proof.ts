@@ -16,7 +16,7 @@ import { survivorProducerOf } from '../seals/generation.js'
 import { decodeGenesis, streamIdOf } from '../seals/genesis.js'
 import { haveSigned, partitionClaimBytes } from './partition-link.js'
 import { firstSequenceOf } from './proof-blocks.js'
-import { ProvenBlock } from './proven-block.js'
+import { VerifiedRecord } from './verified-record.js'
 import type { Anchor } from './anchor.js'
 import type { Receipt, VerifySignature } from '../seals/certificate.js'
 import type { SegmentId, StreamId } from '../ids.js'
@@ -48,7 +48,7 @@ export interface Proof extends ProvenRange, Anchor {
 
 /** What a proof establishes. */
 export interface Proven {
-  /** with partitions: the id of the one that has the blocks */
+  /** with partitions: the id of the one that has the records */
   readonly stream: StreamId
   /**
    * Whether the caller named the stream, and the proof is for it or one of its partitions. If false, the proof is only
@@ -57,29 +57,29 @@ export interface Proven {
   readonly isStreamConfirmed: boolean
   /** the name that the stream's creator gave it in the genesis: doesn't prove which stream it is */
   readonly name: string
-  /** the type of its blocks' data, according to its genesis */
+  /** the type of its records' data, according to its genesis */
   readonly content: Content
-  /** the segment whose shards signed, and its number */
+  /** the segment whose copies signed, and its number */
   readonly segment: SegmentId
   readonly number: number
   readonly epoch: Epoch
-  /** all blocks below are committed, and `hash` is that of the last of them */
+  /** all records below are committed, and `hash` is that of the last of them */
   readonly end: Height
   readonly hash: Uint8Array
-  /** peer ids of the shards that signed, out of `shards` */
+  /** peer ids of the copies that signed, out of `shards` */
   readonly signers: readonly string[]
-  readonly shardCount: number
-  /** heights of the proven blocks: `[from, to)` */
+  readonly copies: number
+  /** heights of the proven records: `[from, to)` */
   readonly from: Height
   readonly to: Height
   /**
-   * the hashes of the blocks at `from - 1` and at `to - 1`, with 32 bytes each. For a survivor, they are those of the
+   * the hashes of the records at `from - 1` and at `to - 1`, with 32 bytes each. For a survivor, they are those of the
    * companion
    */
   readonly prevHash: Uint8Array
   readonly lastHash: Uint8Array
-  /** the data blocks among the proven ones, except for those that are erased or left out */
-  readonly blocks: readonly ProvenBlock[]
+  /** the records among the proven ones, except for those that are erased or left out */
+  readonly records: readonly VerifiedRecord[]
   /**
    * the heights of the records in the range that are marked as erased. No hash or signature covers that mark, so the
    * proof's author can put it on any record
@@ -90,7 +90,7 @@ export interface Proven {
   /** the accepted recoveries on which the proof rests, the oldest first */
   readonly recoveries: readonly Recovery[]
   /**
-   * only for a survivor: a majority of the stream's shards confirmed the record in the compaction at this time. The
+   * only for a survivor: a majority of the stream's copies confirmed the record in the compaction at this time. The
    * segment, the end and the signers are then those of the companion
    */
   readonly compactedAt?: Timestamp
@@ -118,7 +118,7 @@ export function checkProofOptions (call: string, options: VerifyProofOptions): v
 }
 
 /**
- * Verifies a proof from the genesis to the last block. Pass the stream's id: without it the result only says that the
+ * Verifies a proof from the genesis to the last record. Pass the stream's id: without it the result only says that the
  * proof is consistent.
  *
  * @throws {InvalidProofError} {@link InvalidCertificateError} {@link BrokenChainError} {@link InvalidFrameError} {@link
@@ -178,12 +178,12 @@ export async function verifyProof (
     end: receipt.end,
     hash: receipt.hash,
     signers: receipt.signatures.map(({ peerId }) => peerId),
-    shardCount: shards.length,
+    copies: shards.length,
     from: proof.from,
     to: proof.to,
     prevHash: proof.prevHash,
     lastHash,
-    blocks: blocks.map(block => new ProvenBlock(block, settings.content === 'records', last.stream)),
+    records: blocks.map(block => new VerifiedRecord(block, settings.content === 'records', last.stream)),
     erased,
     leftOut,
     recoveries
@@ -203,7 +203,7 @@ async function verifySurvivor (
     throw new InvalidProofError(`its seals of stream ${first.stream} lead to no compaction`)
   }
   const proven = await verifyProof(proof, verify, { stream: compacted.companion, recoveries: accepted, trustKeys })
-  const [block] = proven.blocks
+  const [block] = proven.records
   if (
     block == null || proven.to !== proven.from + 1 || block.height <= compacted.planHeight ||
     block.height >= compacted.manifestHeight ||
@@ -221,7 +221,7 @@ async function verifySurvivor (
     content: 'records',
     from: height,
     to: height + 1,
-    blocks: [new ProvenBlock({ token, height, timestamp, producer, data }, true, first.stream)],
+    records: [new VerifiedRecord({ token, height, timestamp, producer, data }, true, first.stream)],
     recoveries: [...acceptedRecoveries([...linking, ...chain!.seals], accepted), ...proven.recoveries],
     compactedAt: compacted.time
   }
@@ -260,7 +260,7 @@ export async function confirmStream (
   }
 
   throw new InvalidProofError(
-    `it is of stream ${stream}, which claims to be a partition of ${expected}, but the shards of that stream haven't confirmed it. If the stream's owner confirms the partition's id, use that one`
+    `it is of stream ${stream}, which claims to be a partition of ${expected}, but the copies of that stream haven't confirmed it. If the stream's owner confirms the partition's id, use that one`
   )
 }
 

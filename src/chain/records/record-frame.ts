@@ -33,7 +33,7 @@ export function checkRecordFrame (frame: Frame, rules: RecordRules): boolean {
       hasIds ||= id != null
     } catch (err) {
       throw err instanceof MalformedRecordError
-        ? new MalformedRecordError(`block ${cursor.index} of the frame: ${err.reason}`, err.at)
+        ? new MalformedRecordError(`record ${cursor.index} of the batch: ${err.reason}`, err.at)
         : err
     }
     if (rules.isCompacted || rules.placement != null) {

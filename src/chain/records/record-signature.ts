@@ -214,8 +214,8 @@ export function whyUntimely (times: SigningTimes | undefined, timestamp: Timesta
   const written = new Date(timestamp / 1000).toISOString()
 
   return new MalformedRecordError(
-    `it was signed at ${signed}, but its block would get the time ${written}, so readers would reject it. ` +
-      'The block may be at most an hour later, or a minute earlier. Check the clocks, and sign the record again. ' +
+    `it was signed at ${signed}, but its record would get the time ${written}, so readers would reject it. ` +
+      'The record may be at most an hour later, or a minute earlier. Check the clocks, and sign the record again. ' +
       "If a node's clock was ahead, the stream keeps that time until the clocks have caught up",
     0
   )

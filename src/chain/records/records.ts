@@ -29,15 +29,15 @@ export interface RecordHeader {
 }
 
 /** A decoded record. Its parts alias the input. */
-export interface StreamRecord {
+export interface RecordParts {
   /** undefined if the record has no key, which differs from an empty one */
   readonly key?: Uint8Array
   readonly headers: readonly RecordHeader[]
   /** undefined in a tombstone, which deletes the key */
   readonly value?: Uint8Array
   /**
-   * the record's own time in milliseconds since 1970, if its producer has set one; the block's `timestamp` records when
-   * it was written
+   * the record's own time in milliseconds since 1970, if its producer has set one; the record's `timestamp` records
+   * when it was written
    */
   readonly time?: number
 }
@@ -46,7 +46,7 @@ export interface StreamRecord {
  * Encodes a record into newly allocated memory. @throws {MalformedRecordError} if it has too many headers, or one with
  * an invalid name, or if its time is out of range
  */
-export function encodeRecord ({ key, headers, value, time }: StreamRecord): Uint8Array {
+export function encodeRecord ({ key, headers, value, time }: RecordParts): Uint8Array {
   if (time != null && (!Number.isSafeInteger(time) || time < 0 || time >= TIME_END)) {
     throw new MalformedRecordError(`time ${time} is not in milliseconds since 1970`, 0)
   }
@@ -117,7 +117,7 @@ function partsOfHeader (header: RecordHeader): Uint8Array[] {
 }
 
 /** @throws {MalformedRecordError} with the error and its offset */
-export function decodeRecord (bytes: Uint8Array): StreamRecord {
+export function decodeRecord (bytes: Uint8Array): RecordParts {
   const headers: RecordHeader[] = []
   const cursor = new RecordCursor(bytes)
   const time = timeOfRecord(bytes)

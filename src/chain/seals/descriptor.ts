@@ -51,10 +51,10 @@ export function startHeightOf ({ firstKept, compacted }: Descriptor): Height {
  * Returns the size of the largest frame that a segment accepts: an eighth of the segment, within the limit of all
  * frames and of its settings. Only a single block may exceed it, as `largeBytesMaxOf` allows.
  */
-export function frameBytesMax ({ capacity, settings }: Pick<Descriptor, 'capacity' | 'settings'>): number {
+export function batchBytesMax ({ capacity, settings }: Pick<Descriptor, 'capacity' | 'settings'>): number {
   const eighth = Math.floor(Math.min(capacity, settings.segmentBytes) / 64) * 8
 
-  return Math.min(FRAME_BYTES_MAX, settings.frameBytesMax, eighth)
+  return Math.min(FRAME_BYTES_MAX, settings.batchBytesMax, eighth)
 }
 
 /**
@@ -227,7 +227,7 @@ function checkShards ({ shards, master }: Descriptor): void {
     throw new InvalidDescriptorError('a peer has two shards')
   }
   if (master >= shards.length) {
-    throw new InvalidDescriptorError(`master ${master} is not one of ${formatCount(shards.length, 'shard')}`)
+    throw new InvalidDescriptorError(`master ${master} is not one of ${formatCount(shards.length, 'copy', 'copies')}`)
   }
 }
 

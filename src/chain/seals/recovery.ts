@@ -26,14 +26,14 @@ export interface Recovery {
   readonly key: string
   /** by the signer's clock, in microseconds since 1970 */
   readonly timestamp: Timestamp
-  /** the height after the last remaining block. All records from there to `resumeAt` are lost */
+  /** the height after the last remaining record. All records from there to `resumeAt` are lost */
   readonly cut: Height
   /** the height after its seal, at which the gap begins */
   readonly end: Height
   /** the first height of the next segment, and its id */
   readonly resumeAt: Height
   readonly next: SegmentId
-  /** the last receipt of the segment's shards: the blocks that it covers are proven without the recovery */
+  /** the last receipt of the segment's copies: the records that it covers are proven without the recovery */
   readonly receipt?: Receipt
 }
 

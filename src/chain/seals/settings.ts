@@ -79,8 +79,8 @@ export function compareNames (a: string, b: string): number {
  * Returns the most bytes of data that a block may have if it exceeds the stream's frames; 0 if none may. Survivors and
  * staged records may come from any stream.
  */
-export function largeBytesMaxOf ({ name, blockBytesMax = 0 }: Pick<Settings, 'name' | 'blockBytesMax'>): number {
-  return kindOf(name).chargedTo === 'contents' ? LARGE_BLOCK_BYTES_MAX + WRAPPING_BYTES_MAX : blockBytesMax
+export function largeBytesMaxOf ({ name, recordBytesMax = 0 }: Pick<Settings, 'name' | 'recordBytesMax'>): number {
+  return kindOf(name).chargedTo === 'contents' ? LARGE_BLOCK_BYTES_MAX + WRAPPING_BYTES_MAX : recordBytesMax
 }
 
 /** Returns the number of partitions that these settings state. */
@@ -129,7 +129,7 @@ export function whyNotKeyIndex ({ name, content }: Pick<Settings, 'name' | 'cont
     return `keyIndex is not available for ${name}, which is the state of a cluster, a group or a pipeline`
   }
 
-  return content === 'records' ? undefined : `keyIndex needs content records, and the blocks of ${name} have no keys`
+  return content === 'records' ? undefined : `keyIndex needs content records, and ${name} is a stream of bytes`
 }
 
 /**
@@ -207,9 +207,9 @@ export function checkSettings (settings: Settings): void {
   }
   checkRange('replication', settings.replication, 1, SHARDS_MAX)
   checkRange('segment bytes', settings.segmentBytes, SEGMENT_BYTES_MIN, SEGMENT_BYTES_MAX)
-  checkRange('frame bytes', settings.frameBytesMax, FRAME_HEADER_BYTES + 8, FRAME_BYTES_MAX)
-  if (settings.blockBytesMax != null) {
-    checkRange('block bytes', settings.blockBytesMax, FRAME_BYTES_MAX, LARGE_BLOCK_BYTES_MAX)
+  checkRange('batch bytes', settings.batchBytesMax, FRAME_HEADER_BYTES + 8, FRAME_BYTES_MAX)
+  if (settings.recordBytesMax != null) {
+    checkRange('record bytes', settings.recordBytesMax, FRAME_BYTES_MAX, LARGE_BLOCK_BYTES_MAX)
   }
   if (settings.requireSignatures === true && settings.content !== 'records') {
     throw new InvalidDescriptorError('requireSignatures needs content records, because a signature is a header')

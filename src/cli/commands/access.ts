@@ -70,12 +70,12 @@ export const command = defineCommand('access [about]', 'show effective permissio
 })
 
 function quotaInWords (
-  { roomBytes, streams, bytesPerSecond, blocksPerSecond }: NonNullable<Entry['quota']> = {}
+  { diskSpaceBytes, streams, bytesPerSecond, recordsPerSecond }: NonNullable<Entry['quota']> = {}
 ): string {
   return [
-    roomBytes == null ? '' : formatSize(roomBytes),
+    diskSpaceBytes == null ? '' : formatSize(diskSpaceBytes),
     streams == null ? '' : `${formatCount(streams, 'stream')}`,
     bytesPerSecond == null ? '' : `${formatSize(bytesPerSecond)}/s`,
-    blocksPerSecond == null ? '' : `${formatCount(blocksPerSecond, 'block')}/s`
+    recordsPerSecond == null ? '' : `${formatCount(recordsPerSecond, 'record')}/s`
   ].filter(text => text !== '').join(', ')
 }

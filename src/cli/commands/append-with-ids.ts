@@ -2,7 +2,7 @@
 import { inParallel } from '../../base/in-parallel.js'
 import { formatCount } from '../syntax/sizes.js'
 import { ID_LENGTH_MAX } from '../../client/write/write-options.js'
-import { asStored } from '../../client/write/block-data.js'
+import { asStored } from '../../client/write/record-input.js'
 import type { AppendOptions, Stream } from '../../api/surface.js'
 import type { Output } from '../output/terminal.js'
 
@@ -45,6 +45,6 @@ export async function appendWithIds (
   }
   const appended = count - repeated
   await output.summary({ appended, repeated }, [
-    `appended ${formatCount(appended, 'block')}, and left out ${formatCount(repeated, 'repeat')}`
+    `appended ${formatCount(appended, 'record')}, and left out ${formatCount(repeated, 'repeat')}`
   ], tokens)
 }

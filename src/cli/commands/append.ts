@@ -28,9 +28,9 @@ import { UnfinishedError } from '../output/unfinished-error.js'
 import { UsageError } from '../syntax/usage-error.js'
 import { signOption } from '../options/authors.js'
 import { appendWithIds, FIRST_ID_LENGTH_MAX } from './append-with-ids.js'
-import { asStored } from '../../client/write/block-data.js'
+import { asStored } from '../../client/write/record-input.js'
 import { copiedRecord } from '../../client/write/copied-record.js'
-import type { AckedFrame, Client, Writer } from '../../api/surface.js'
+import type { AckedBatch, Client, Writer } from '../../api/surface.js'
 import type { RecordOptions } from '../input/records.js'
 import type { Output, Terminal } from '../output/terminal.js'
 import type { Source } from '../input/input.js'
@@ -75,15 +75,15 @@ export const command = defineCommand('append <stream> [files..]', 'append lines 
       .option('compression', {
         choices: ['zstd', 'none'] as const,
         default: 'none' as const,
-        describe: 'compress the blocks, so that they are sent, replicated and stored in fewer bytes'
+        describe: 'compress the records, so that they are sent, replicated and stored in fewer bytes'
       })
-      .option('tokens', { type: 'boolean', default: false, describe: 'print the token of each block' })
-      .option('proof', textOption('file to write a proof of the appended blocks to'))
+      .option('tokens', { type: 'boolean', default: false, describe: 'print the token of each record' })
+      .option('proof', textOption('file to write a proof of the appended records to'))
       .option('linger', {
         isAdvanced: true,
         ...durationOption(
           { min: '0s', max: '1min', unit: 'ms' },
-          'time that a block may wait for others to share its frame, while earlier frames are in flight'
+          'time that a record may wait for others to share its batch, while earlier batches are in flight'
         ),
         default: '5ms'
       }),
@@ -185,12 +185,12 @@ async function append (client: Client, options: AppendArguments, terminal: Termi
     await appendWithIds(stream, input.blocks(), { ...options, id: options.id, toData }, interrupt, output)
     return
   }
-  const progress = new Progress(terminal, output, 'blocks appended: {value}', 0)
+  const progress = new Progress(terminal, output, 'records appended: {value}', 0)
   const tally = new ProgressCounter(output, options.tokens, count => {
     progress.update(count)
   })
   const writing = { ack: options.ack, lingerMs: options.lingerMs, deadlineMs: options.deadlineMs ?? DELAY_MS_MAX }
-  let receipt: AckedFrame['receipt']
+  let receipt: AckedBatch['receipt']
   const writer: Writer = stream.writer({
     ...writing,
     sign: options.sign,
@@ -231,14 +231,14 @@ async function append (client: Client, options: AppendArguments, terminal: Termi
     }
     const { first, last, blocks } = tally
     if (first == null || last == null || receipt == null) {
-      throw new InvalidArgumentError('--proof: there is nothing to prove, because no block was written')
+      throw new InvalidArgumentError('--proof: there is nothing to prove, because no record was written')
     }
     // The writer has verified the receipts of its frames, so these heights have its blocks.
     const range = { from: first, to: last + 1, producer: writer.producer, blockBytes: input.takenBytes / blocks }
     await saveProofs(proving, range, proofFile)
-    proven = `wrote a proof of the appended blocks to ${options.proof}, signed by ${
-      formatCount(receipt.signatures.length, 'shard')
-    } in epoch ${receipt.epoch}`
+    proven = `wrote a proof of the appended records to ${options.proof}, signed by ${
+      formatCount(receipt.signatures.length, 'copy', 'copies')
+    }`
   })
 
   await report({ input, tally, seconds, proven, failure, hasPartitions: stream.partitions.length > 1 }, options, output)
@@ -247,7 +247,7 @@ async function append (client: Client, options: AppendArguments, terminal: Termi
 function inputOf (
   sources: readonly Source[],
   options: AppendArguments,
-  blockBytesMax: number,
+  recordBytesMax: number,
   interrupt: AbortSignal,
   output: Output
 ): BlockInput {
@@ -255,7 +255,7 @@ function inputOf (
     binary: options.binary,
     crlf: options.crlf,
     skip: options.skip,
-    blockBytesMax,
+    recordBytesMax,
     interrupt,
     onUnfinished: ({ name }) => {
       output.note(
@@ -332,7 +332,7 @@ function resultOf (
 }
 
 function blocksOf ({ blocks, first, last }: ProgressCounter, there = blocks): string {
-  const count = formatCount(there, 'block')
+  const count = formatCount(there, 'record')
   if (first == null || there !== blocks) {
     return count
   }
@@ -369,7 +369,7 @@ function whatIsLeft (
     lines.push(
       unknown === 0
         ? 'nothing was appended'
-        : `no block was acknowledged, but up to ${unknown} may have been written. Check the end of the stream before you continue`
+        : `no record was acknowledged, but up to ${unknown} may have been written. Check the end of the stream before you continue`
     )
   }
   if (there > 0 && unknown > 0) {
@@ -377,7 +377,7 @@ function whatIsLeft (
       `up to ${unknown} more may have been written${
         hasPartitions
           ? ', in any partition. Check the ends of the partitions before you continue'
-          : '. Read the stream with --after and that token, and skip the blocks found there as well'
+          : '. Read the stream with --after and that token, and skip the records found there as well'
       }`
     )
   }
@@ -391,7 +391,7 @@ function whatIsLeft (
   }
 
   if (failure instanceof TooLargeError) {
-    const remedy = failure.limit < LARGE_BLOCK_BYTES_MAX ? "raise the stream's --block-size, or " : ''
+    const remedy = failure.limit < LARGE_BLOCK_BYTES_MAX ? "raise the stream's --record-size, or " : ''
     lines.push(`${remedy}to skip that ${what} and all before it, use --skip-lines ${skip + input.taken + 1}`)
   } else if (failure instanceof MalformedRecordError) {
     lines.push(`to skip that ${what} and all before it, use --skip-lines ${skip + there + 1}`)

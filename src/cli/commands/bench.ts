@@ -8,36 +8,36 @@ import { formatCount } from '../../base/format-count.js'
 import type { Client, Stream } from '../../api/surface.js'
 import type { Output, Terminal } from '../output/terminal.js'
 
-/** maximum size of a block, which fits the frames of any stream */
+/** maximum size of a record, which fits the frames of any stream */
 const BLOCK_BYTES_MAX = 64 * 1024
 
 export const command = defineCommand(
   'bench',
   'measure throughput and latency with a new stream, which is locked afterwards',
   {
-    example: '--blocks 500000 --size 1KiB',
+    example: '--records 500000 --size 1KiB',
     options: cli =>
       cli
-        .option('blocks', {
+        .option('records', {
           ...numberOption(
             { min: 1, max: 100_000_000, whole: true },
-            'number of blocks to append and read back'
+            'number of records to append and read back'
           ),
           default: 100_000
         })
         .option('size', {
-          ...sizeOption(1, BLOCK_BYTES_MAX, 'bytes of each block, up to 64KiB'),
+          ...sizeOption(1, BLOCK_BYTES_MAX, 'bytes of each record, up to 64KiB'),
           default: '100'
         })
         .option('singles', {
           ...numberOption(
             { min: 1, max: 1_000_000, whole: true },
-            'number of blocks to append one at a time, to measure latency'
+            'number of records to append one at a time, to measure latency'
           ),
           default: 500
         })
         .option('replication', {
-          ...numberOption({ min: 1, max: SHARDS_MAX, whole: true }, 'shards of each segment'),
+          ...numberOption({ min: 1, max: SHARDS_MAX, whole: true }, 'copies of each segment'),
           default: 3
         })
         .option('durability', {
@@ -45,16 +45,16 @@ export const command = defineCommand(
           default: 'sync' as const,
           describe: 'as for stream create'
         }),
-    run: ({ blocks, size: bytes, singles, replication, durability }) => async ({ client, terminal, output }) => {
-      await bench(client, { blocks, bytes, singles, replication, durability }, terminal, output)
+    run: ({ records, size: bytes, singles, replication, durability }) => async ({ client, terminal, output }) => {
+      await bench(client, { records, bytes, singles, replication, durability }, terminal, output)
     }
   }
 )
 
 interface BenchArguments {
-  /** number of blocks to append and read back */
-  readonly blocks: number
-  /** size of each block */
+  /** number of records to append and read back */
+  readonly records: number
+  /** size of each record */
   readonly bytes: number
   /** number of appends that are made one at a time, to measure latency */
   readonly singles: number
@@ -68,22 +68,22 @@ const BAR_LENGTH = 40
 const PERCENTILES = [50, 90, 99, 99.9, 100]
 
 /**
- * Measures throughput and latency: appends many blocks, then some one at a time, and reads all back. The stream is
+ * Measures throughput and latency: appends many records, then some one at a time, and reads all back. The stream is
  * locked at the end.
  */
 async function bench (client: Client, options: BenchArguments, terminal: Terminal, output: Output): Promise<void> {
   const { interrupt: signal } = terminal
-  const { blocks, bytes, singles, replication, durability } = options
+  const { records, bytes, singles, replication, durability } = options
   const stream = await client.createStream(`bench-${terminal.startedAtMs}`, { replication, durability }, { signal })
-  output.note(`writing ${formatCount(blocks, 'block')} of ${formatSize(bytes)} to ${stream.name}`)
+  output.note(`writing ${formatCount(records, 'record')} of ${formatSize(bytes)} to ${stream.name}`)
 
   const appended = await appendMany(stream, options, terminal, output)
   const latencies = await appendSingly(stream, options, terminal, output)
-  const read = await readAll(stream, blocks + singles, terminal, output)
+  const read = await readAll(stream, records + singles, terminal, output)
   await stream.lock({ signal })
 
-  const table = makeTable(['', 'blocks/s', 'bytes/s', 'time'])
-  for (const [what, count, ms] of [['append', blocks, appended], ['read', blocks + singles, read]] as const) {
+  const table = makeTable(['', 'records/s', 'bytes/s', 'time'])
+  for (const [what, count, ms] of [['append', records, appended], ['read', records + singles, read]] as const) {
     table.push([
       what,
       Math.round(count / ms * 1000),
@@ -98,7 +98,7 @@ async function bench (client: Client, options: BenchArguments, terminal: Termina
   await output.result(
     {
       stream: stream.id,
-      blocks,
+      records,
       bytes,
       singles,
       appendMs: appended,
@@ -118,11 +118,11 @@ async function bench (client: Client, options: BenchArguments, terminal: Termina
 
 async function appendMany (
   stream: Stream,
-  { blocks, bytes }: BenchArguments,
+  { records, bytes }: BenchArguments,
   terminal: Terminal,
   output: Output
 ): Promise<number> {
-  const progress = new Progress(terminal, output, 'append {bar} {percentage}% {value}/{total}', blocks)
+  const progress = new Progress(terminal, output, 'append {bar} {percentage}% {value}/{total}', records)
   let acknowledged = 0
   const writer = stream.writer({
     onAck: ({ count }) => {
@@ -133,7 +133,7 @@ async function appendMany (
   const data = Buffer.alloc(bytes, 'catenary ')
   const startedAt = performance.now()
   try {
-    for (let index = 0; index < blocks; index++) {
+    for (let index = 0; index < records; index++) {
       if (!writer.write(data)) {
         await writer.drained({ signal: terminal.interrupt })
       }

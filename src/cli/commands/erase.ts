@@ -35,7 +35,7 @@ import type { ErasedPartition } from './erased-partitions.js'
 
 interface EraseArguments extends SelectionArguments {
   readonly stream: string
-  readonly blocks?: readonly string[]
+  readonly records?: readonly string[]
   readonly list?: string
   readonly asEvents: boolean
   readonly tombstone: boolean
@@ -55,14 +55,14 @@ interface ErasePlan extends EraseArguments {
 type NamedErasure = Erasure & { readonly name: string }
 
 export const eraseCommand = defineCommand<EraseArguments>(
-  'erase <stream> [blocks..]',
+  'erase <stream> [records..]',
   'destroy the data of single records, and all copies of it that the cluster knows',
   {
     example: 'orders --record-key ada --reference TICKET-9',
     options: cli =>
       cli
         .positional('stream', { type: 'string', demandOption: true, describe: "the stream's name or id" })
-        .positional('blocks', { type: 'string', array: true, describe: 'tokens or heights of the blocks' })
+        .positional('records', { type: 'string', array: true, describe: 'tokens or heights of the records' })
         .option('list', textOption('file with tokens or heights, one per line'))
         .option(
           'record-key',
@@ -102,12 +102,12 @@ export const eraseCommand = defineCommand<EraseArguments>(
           describe: 'erase without confirmation, which is only requested on a terminal'
         }),
     run: given => {
-      const { stream: name, blocks = [], list, recordKey, header, cancel } = given
+      const { stream: name, records = [], list, recordKey, header, cancel } = given
       const where = whereOf(given)
-      const ways = [blocks.length > 0, list != null, where != null, cancel != null].filter(Boolean)
+      const ways = [records.length > 0, list != null, where != null, cancel != null].filter(Boolean)
       if (ways.length !== 1) {
         throw new UsageError(
-          'Name the blocks to erase: their tokens or heights, --list FILE, --record-key KEY, or --header NAME=VALUE'
+          'Name the records to erase: their tokens or heights, --list FILE, --record-key KEY, or --header NAME=VALUE'
         )
       }
       if (given.asEvents && header == null) {
@@ -266,10 +266,10 @@ function nextStepOf ({ height, name, due, dueAt }: NamedErasure): string {
 /** Returns the blocks that the arguments name, which may be in several partitions. */
 async function namedBlocks (
   stream: Stream,
-  { blocks = [], list }: ErasePlan,
+  { records = [], list }: ErasePlan,
   { cwd, interrupt: signal }: Terminal
 ): Promise<FoundBlocks[]> {
-  const lines = list == null ? blocks : (await readFile(resolve(cwd, list), 'utf8')).split('\n')
+  const lines = list == null ? records : (await readFile(resolve(cwd, list), 'utf8')).split('\n')
   const texts = lines.map(text => text.trim()).filter(text => text !== '')
   if (texts.length === 0) {
     throw new Error(`nothing to erase: ${list ?? 'the command'} names no records`)
@@ -287,7 +287,7 @@ async function searchedBlocks (
 ): Promise<FoundBlocks[]> {
   if (stream.settings.content !== 'records') {
     const flag = key == null ? '--header' : '--record-key'
-    throw new UsageError(`${flag}: ${stream.name} is a stream of bytes, whose blocks have no keys or headers`)
+    throw new UsageError(`${flag}: ${stream.name} is a stream of bytes, whose records have no keys or headers`)
   }
 
   return await stream.parts.each(async partition =>

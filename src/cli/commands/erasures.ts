@@ -136,7 +136,7 @@ function tablesOf (name: string, all: readonly PartitionReport[], output: Output
 function tableOf ({ erasures, report }: PartitionReport, output: Output): string {
   const table = makeTable(['erasure', 'state', 'records', 'requested', 'by', 'reference'])
   for (const erasure of erasures) {
-    const { height, dueAt, blocks, requestedAt, by, reference } = erasure
+    const { height, dueAt, records: blocks, requestedAt, by, reference } = erasure
     const state = erasureStateOf(erasure, report)
     const shown = state === 'pending' ? `pending until ${formatTime(dueAt)}` : state
     table.push([height, shown, blocks, formatTime(requestedAt), output.named(by), reference])

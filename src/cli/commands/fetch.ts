@@ -3,16 +3,15 @@ import { defineCommand } from '../command.js'
 import { archiveOptions, withArchive } from './backup/from-archive.js'
 import { checkToken } from '../syntax/place.js'
 import { valueOf } from '../input/records.js'
-import { blockAsObject } from './read.js'
 import { authorOption, authorsOf } from '../options/authors.js'
 import type { Client } from '../../api/surface.js'
 import type { Archive } from '../../features/backup/offline/index.js'
 import type { LocalContext } from '../command.js'
 
-export const command = defineCommand('fetch <token>', 'print one block', {
+export const command = defineCommand('fetch <token>', 'print one record', {
   example: '"$TOKEN"',
   options: cli =>
-    cli.positional('token', { type: 'string', demandOption: true, describe: "the block's token" })
+    cli.positional('token', { type: 'string', demandOption: true, describe: "the record's token" })
       .option('author', authorOption)
       .options(archiveOptions).requires('accept-erased', 'archive').requires('run', 'archive'),
   runLocally: given => {
@@ -30,7 +29,7 @@ async function fetch (
   const { terminal, output } = context
   const { interrupt: signal } = terminal
   const stream = await source.openStreamOf(token, { signal })
-  const block = await stream.fetch(token, { ...await authorsOf(author, context), signal })
+  const record = await stream.fetch(token, { ...await authorsOf(author, context), signal })
   const isRecord = stream.settings.content === 'records'
-  await output.write(output.isJson ? `${JSON.stringify(blockAsObject(block, isRecord))}\n` : valueOf(block, isRecord))
+  await output.write(output.isJson ? record.toLine() : valueOf(record, isRecord))
 }

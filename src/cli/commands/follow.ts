@@ -1,3 +1,3 @@
 import { readingCommand } from './read.js'
 
-export const command = readingCommand('follow <stream>', 'print new blocks until Ctrl-C', true)
+export const command = readingCommand('follow <stream>', 'print new records until Ctrl-C', true)

@@ -18,7 +18,7 @@ export const command = defineCommand('grant <subject> <rights> <streams>', 'gran
       .positional('streams', streams)
       .option('until', untilOption('when the grant expires'))
       .option(
-        'room',
+        'disk-space',
         sizeOption(
           0,
           Number.MAX_SAFE_INTEGER,
@@ -41,27 +41,27 @@ export const command = defineCommand('grant <subject> <rights> <streams>', 'gran
         )
       )
       .option(
-        'blocks-per-second',
+        'records-per-second',
         numberOption(
           { min: 1, max: Number.MAX_SAFE_INTEGER, whole: true },
-          'with append: maximum blocks per second, at each node'
+          'with append: maximum records per second, at each node'
         )
       )
       .example(
-        "$0 grant 12D3KooWDpJ7As7BWAwRMfu1VU2WCqNjvq387JEYKDBj4kx6nXTN create 'team.*' --room 50GiB --streams-max 100",
+        "$0 grant 12D3KooWDpJ7As7BWAwRMfu1VU2WCqNjvq387JEYKDBj4kx6nXTN create 'team.*' --disk-space 50GiB --streams-max 100",
         'up to 100 streams, with 50 GiB in total'
       )
       .example(
         "$0 grant 12D3KooWDpJ7As7BWAwRMfu1VU2WCqNjvq387JEYKDBj4kx6nXTN append,read 'orders.*' --until 90d",
         'for 90 days'
       ),
-  run: ({ subject: whom, rights: text, streams, until, room, streamsMax, bytesPerSecond, blocksPerSecond }) => {
+  run: ({ subject: whom, rights: text, streams, until, diskSpace, streamsMax, bytesPerSecond, recordsPerSecond }) => {
     const rights = named('<rights>', () => parseRights(text, GRANTED_RIGHTS))
     const options = {
       rights,
       streams,
       until,
-      quota: onlyGiven({ roomBytes: room, streams: streamsMax, bytesPerSecond, blocksPerSecond })
+      quota: onlyGiven({ diskSpaceBytes: diskSpace, streams: streamsMax, bytesPerSecond, recordsPerSecond })
     }
     return async ({ client, terminal, output }) => {
       const subject = await resolveKey(whom, { client, terminal, output })

@@ -214,7 +214,7 @@ function whyNeeded (needed: NeededSegment, output: Output): string {
     return handover
   }
   if (isOpen) {
-    return 'open, with a shard on this node'
+    return 'open, with a copy on this node'
   }
   const why = segment == null && copies > 0
     ? 'not confirmed by the stream'

@@ -1,10 +1,9 @@
 import { TOKEN_LENGTH } from '../../chain/index.js'
-import { BlockNotFoundError, ClosedError } from '../../base/errors.js'
+import { RecordNotFoundError, ClosedError } from '../../base/errors.js'
 import { inParallel } from '../../base/in-parallel.js'
 import { describeTime } from '../../base/times.js'
 import { partitionOfKey } from '../../api/surface.js'
 import { formatHeights } from '../../client/partitions/position.js'
-import { contentOf } from '../../client/read/block-content.js'
 import { numberOption, positionOption, textOption } from '../syntax/arguments.js'
 import { checkPlacedKeys } from '../../protocols/find/service.js'
 import { defineCommand } from '../command.js'
@@ -17,19 +16,19 @@ import { authorOption, authorOptionsOf } from '../options/authors.js'
 import { onlyGiven } from '../../base/undefined-options.js'
 import { selectHeaderOption, whereOf } from '../options/record-selection.js'
 import type { Settings } from '../../chain/index.js'
-import type { Client, From, Read, ReadBatch, Stream, StreamBlock, WhereClause } from '../../api/surface.js'
+import type { Client, From, Read, ReadBatch, Stream, StreamRecord, WhereClause } from '../../api/surface.js'
 import type { ArchiveArguments } from './backup/from-archive.js'
 import type { Definition } from '../command.js'
 import type { Syntax } from '../syntax/syntax.js'
 import type { Output, Terminal } from '../output/terminal.js'
 
-export const command = readingCommand('read <stream>', 'print blocks up to the current end', false)
+export const command = readingCommand('read <stream>', 'print records up to the current end', false)
 
 function withArchiveOptions (cli: Syntax): Syntax<ArchiveArguments> {
   return cli.options(archiveOptions).requires('accept-erased', 'archive').requires('run', 'archive')
     .option('accept-unsigned', {
       type: 'boolean',
-      describe: 'with --archive: also print the last blocks in a backup of stopped nodes, which no majority has signed'
+      describe: 'with --archive: also print the last records in a backup of stopped nodes, which no majority has signed'
     })
     .requires('accept-unsigned', 'archive')
     .option(
@@ -55,30 +54,30 @@ export function readingCommand (words: string, describe: string, follow: boolean
         .option('header', selectHeaderOption)
         .option('author', authorOption)
         .option('from', {
-          ...positionOption('first block to read'),
+          ...positionOption('first record to read'),
           defaultDescription: follow ? 'end' : 'start'
         })
-        .option('until', positionOption('where to stop; that block is not read'))
-        .option('after', textOption('token of the last block that was read, to resume after it', checkToken))
+        .option('until', positionOption('where to stop; that record is not read'))
+        .option('after', textOption('token of the last record that was read, to resume after it', checkToken))
         .option(
           'last',
           numberOption(
-            { min: 0, max: Number.MAX_SAFE_INTEGER, unit: 'blocks', whole: true },
-            'number of blocks before the end to start at; with partitions, the newest ones of all'
+            { min: 0, max: Number.MAX_SAFE_INTEGER, unit: 'records', whole: true },
+            'number of records before the end to start at; with partitions, the newest ones of all'
           )
         )
         .conflicts('after', 'from', 'last').conflicts('last', 'from')
         .option('limit', {
           ...numberOption(
-            { min: 0, max: Number.MAX_SAFE_INTEGER, unit: 'blocks', whole: true },
-            'maximum number of blocks; 0: no limit'
+            { min: 0, max: Number.MAX_SAFE_INTEGER, unit: 'records', whole: true },
+            'maximum number of records; 0: no limit'
           ),
           default: 0
         })
         .option('tokens', {
           type: 'boolean',
           default: false,
-          describe: "start each line with the block's token and a tab"
+          describe: "start each line with the record's token and a tab"
         })
         .option('binary', {
           type: 'boolean',
@@ -111,7 +110,7 @@ export function readingCommand (words: string, describe: string, follow: boolean
   })
 }
 
-/** How blocks are printed. */
+/** How records are printed. */
 type OutputArguments = Pick<ReadArguments, 'tokens' | 'binary' | 'encoded' | 'format'>
 
 function checkOutput ({ tokens, binary, format, json }: OutputArguments & { readonly json: boolean }): void {
@@ -139,18 +138,18 @@ interface ReadArguments {
   readonly author?: readonly string[]
   /** where to start @default the start; the end with `follow` */
   readonly from?: From
-  /** where to stop; that block is not read */
+  /** where to stop; that record is not read */
   readonly until?: From
-  /** instead: token of the last block that was read */
+  /** instead: token of the last record that was read */
   readonly after?: string
-  /** instead: number of blocks before the end to start at */
+  /** instead: number of records before the end to start at */
   readonly last?: number
-  /** maximum number of blocks, 0 for no limit */
+  /** maximum number of records, 0 for no limit */
   readonly limit: number
   readonly tokens: boolean
   readonly binary: boolean
   readonly encoded?: boolean
-  /** how each block is printed, as `parseFormat` has it */
+  /** how each record is printed, as `parseFormat` has it */
   readonly format?: string
   readonly follow: boolean
 }
@@ -159,7 +158,7 @@ const NEWLINE = Buffer.from('\n')
 /** most partitions whose ends are looked up concurrently */
 const ASKED_AT_ONCE = 16
 
-/** Prints the blocks of a stream as lines, as raw blocks preceded by their lengths, or as JSON objects. */
+/** Prints the records of a stream as lines, as raw records preceded by their lengths, or as JSON objects. */
 async function read (client: Client, options: ReadArguments, terminal: Terminal, output: Output): Promise<void> {
   const { recordKey, where, until, after, last, limit, follow } = options
   const from = after != null || last != null ? undefined : options.from ?? (follow ? 'end' : 'start')
@@ -188,7 +187,7 @@ async function read (client: Client, options: ReadArguments, terminal: Terminal,
     }
     const accepted = await authorOptionsOf(options.author, { client, terminal, output })
     const range = onlyGiven({ from: place, after, last, until, limit, follow, signal, ...accepted })
-    let batches: AsyncIterable<{ blocks(): Iterable<StreamBlock> }>
+    let batches: AsyncIterable<{ records(): Iterable<StreamRecord> }>
     if (where == null) {
       const all = stream.batches(range)
       merged = all
@@ -204,7 +203,7 @@ async function read (client: Client, options: ReadArguments, terminal: Terminal,
     }
     if (isEmpty && place === 'end' && limit > 0) {
       output.say({ event: 'nothing', from: place }, [
-        `no blocks after the end of ${stream.name}. To print the last ones, use --last ${limit}`
+        `no records after the end of ${stream.name}. To print the last ones, use --last ${limit}`
       ])
     } else if (
       isEmpty && where == null && (typeof place === 'number' || place instanceof Date) &&
@@ -214,13 +213,13 @@ async function read (client: Client, options: ReadArguments, terminal: Terminal,
       const at = typeof place === 'number' ? `height ${place}` : describeTime(place)
       const last = timestamp == null
         ? ''
-        : `, and its last block was written at ${describeTime(new Date(timestamp / 1000))}`
+        : `, and its last record was written at ${describeTime(new Date(timestamp / 1000))}`
       output.say({ event: 'nothing', from: place, end, timestamp }, [
-        `no blocks since ${at}: ${stream.name} ends at height ${end}${last}`
+        `no records since ${at}: ${stream.name} ends at height ${end}${last}`
       ])
     }
   } catch (err) {
-    // interrupting `follow`, or closing the output, is a normal end; interrupting `read` means that blocks are missing
+    // interrupting `follow`, or closing the output, is a normal end; interrupting `read` means that records are missing
     if (!signal.aborted || (!follow && signal.reason instanceof ClosedError)) {
       throw err
     }
@@ -233,9 +232,9 @@ async function read (client: Client, options: ReadArguments, terminal: Terminal,
   }
 }
 
-/** Prints blocks until they end or the output is closed. Returns their number. */
+/** Prints records until they end or the output is closed. Returns their number. */
 async function print (
-  batches: AsyncIterable<{ blocks(): Iterable<StreamBlock> }>,
+  batches: AsyncIterable<{ records(): Iterable<StreamRecord> }>,
   settings: Pick<Settings, 'name' | 'content'>,
   options: OutputArguments,
   terminal: Terminal,
@@ -249,12 +248,12 @@ async function print (
   let count = 0
   for await (const batch of batches) {
     const parts: Uint8Array[] = []
-    for (const block of batch.blocks()) {
+    for (const record of batch.records()) {
       count++
       if (lineOf != null) {
-        parts.push(Buffer.from(lineOf(block, isRecord) as Uint8Array), NEWLINE)
+        parts.push(Buffer.from(lineOf(record, isRecord) as Uint8Array), NEWLINE)
       } else {
-        format(block, options, isRecord, output.isJson, parts)
+        format(record, options, isRecord, output.isJson, parts)
       }
     }
     if (parts.length > 0) {
@@ -281,21 +280,21 @@ async function* withinEnd (batches: Read<ReadBatch>, isExact: boolean): AsyncGen
   try {
     yield* batches
   } catch (err) {
-    if (!(err instanceof BlockNotFoundError) || isExact) {
+    if (!(err instanceof RecordNotFoundError) || isExact) {
       throw err
     }
   }
 }
 
-async function* oneByOne (blocks: AsyncIterable<StreamBlock>): AsyncGenerator<{ blocks: () => StreamBlock[] }> {
-  for await (const block of blocks) {
-    yield { blocks: () => [block] }
+async function* oneByOne (records: AsyncIterable<StreamRecord>): AsyncGenerator<{ records: () => StreamRecord[] }> {
+  for await (const record of records) {
+    yield { records: () => [record] }
   }
 }
 
 /**
- * Returns where the stream ended when the command was started, so that blocks appended while it connected are included.
- * If the local clock is behind the stream's last block, it is corrected by the difference.
+ * Returns where the stream ended when the command was started, so that records appended while it connected are included.
+ * If the local clock is behind the stream's last record, it is corrected by the difference.
  */
 async function endAt (stream: Stream, terminal: Terminal): Promise<From> {
   return stream.partitions.length > 1
@@ -313,39 +312,25 @@ async function endOfOne (stream: Stream, { startedAtMs, interrupt: signal }: Ter
 }
 
 function format (
-  block: StreamBlock,
+  record: StreamRecord,
   { tokens, binary, encoded }: OutputArguments,
   isRecord: boolean,
   isJson: boolean,
   parts: Uint8Array[]
 ): void {
   if (isJson) {
-    parts.push(Buffer.from(`${JSON.stringify(blockAsObject(block, isRecord))}\n`))
+    parts.push(Buffer.from(record.toLine()))
     return
   }
   if (tokens) {
-    parts.push(Buffer.from(`${block.token}\t`))
+    parts.push(Buffer.from(`${record.token}\t`))
   }
   if (binary) {
-    const data = encoded === true ? block.data : valueOf(block, isRecord)
+    const data = encoded === true ? record.data : valueOf(record, isRecord)
     const length = Buffer.alloc(4)
     length.writeUInt32LE(data.length)
     parts.push(length, data)
   } else {
-    parts.push(valueOf(block, isRecord), NEWLINE)
-  }
-}
-
-/** Returns a block as `--json` prints it. */
-export function blockAsObject (block: StreamBlock, isRecord: boolean): object {
-  const { height, token, timestamp, partition, partitions, author } = block
-
-  return {
-    ...partitions > 1 ? { partition } : {},
-    height,
-    token,
-    timestamp,
-    author,
-    ...contentOf(block.data, isRecord)
+    parts.push(valueOf(record, isRecord), NEWLINE)
   }
 }

@@ -62,7 +62,7 @@ function differenceOf (own: Settings, first: Settings): { differs?: Record<strin
   const actual = Object.fromEntries(settingRows({ ...own, partitions: first.partitions }))
   // A setting that is off has no row.
   const differing = Object.keys({ ...actual, ...expected }).filter(setting => actual[setting] !== expected[setting])
-    .map(setting => [setting, actual[setting] ?? (setting === 'block size' ? 'default' : 'no')] as const)
+    .map(setting => [setting, actual[setting] ?? (setting === 'record size' ? 'default' : 'no')] as const)
 
   return differing.length === 0 ? {} : { differs: Object.fromEntries(differing) }
 }
@@ -102,16 +102,16 @@ export async function showStream (client: Client, name: string, terminal: Termin
     { state: info.locked ? 'locked' : 'open' },
     { master: info.locked ? '' : master },
     { epoch: info.epoch },
-    { size: `${formatCount(size.blocks, 'block')}, ${formatSize(size.bytes)}` },
+    { size: `${formatCount(size.entries, 'entry', 'entries')}, ${formatSize(size.bytes)}` },
     { stored: formatSize(storedBytes) },
     { copies: count == null ? 'unknown' : describeCopies(count) },
     { end: tail.end },
-    { 'last block': tail.token ?? 'none' },
+    { 'last record': tail.token ?? 'none' },
     ...recoveries.map(recovery => ({ recovery: describeRecovery(recovery) })),
     ...compaction == null ? [] : [{ compacted: describeCompaction(compaction) }],
     ...settingsRows(info.settings, output)
   )
-  const segments = makeTable(['segment', 'from height', 'since', 'state', 'shards'])
+  const segments = makeTable(['segment', 'from height', 'since', 'state', 'copies'])
   for (const { number, baseHeight, baseTimestamp, sealed, archived, shards } of info.segments) {
     const state = sealed ? 'sealed' : 'open'
     segments.push([

@@ -24,10 +24,10 @@ export const command = defineCommand('status', 'show whether the cluster is heal
   options: cli =>
     cli
       .option('cells', { type: 'boolean', default: false, describe: 'list each cell of a node in a row of its own' })
-      .option('shards', { type: 'boolean', default: false, describe: 'list all open shards, also the healthy ones' })
+      .option('copies', { type: 'boolean', default: false, describe: 'list all open copies, also the healthy ones' })
       .option('watch', { type: 'boolean', default: false, describe: 'refresh until Ctrl-C' })
       .option('every', everyOption),
-  run: ({ cells, shards, watch, every }) => async ({ client, terminal, output }) => {
+  run: ({ cells, copies, watch, every }) => async ({ client, terminal, output }) => {
     await eachLook({ everyMs: every, looks: watch ? 0 : 1 }, terminal, output, async signal => {
       const reports = await client.status({ signal })
       if (!watch && reports.every(report => report.status == null)) {
@@ -47,7 +47,7 @@ export const command = defineCommand('status', 'show whether the cluster is heal
       const byNode = reportsByNode(reports)
       const members = reportsByNode(withoutFormerNodes(reports))
       const problems = findProblems(members, counts)
-      const details = describeStatus(members.flat(), Date.now(), output, { listsCells: cells, listsAllShards: shards })
+      const details = describeStatus(members.flat(), Date.now(), output, { listsCells: cells, listsAllShards: copies })
 
       return {
         value: {
@@ -198,7 +198,7 @@ function figuresOf (cells: readonly NodeReport[], nowMs: number): Array<string |
   return [
     formatDuration(nowMs - startedAtMs),
     `${others.filter(({ connected }) => connected).length} of ${others.length}`,
-    formatSize(statuses.reduce((sum, { roomBytes }) => sum + roomBytes, 0)),
+    formatSize(statuses.reduce((sum, { freeBytes }) => sum + freeBytes, 0)),
     statuses.flatMap(({ shards }) => shards).filter(({ state }) => state === 'opened').length,
     statuses.reduce((sum, { sealed }) => sum + sealed, 0)
   ]
@@ -332,7 +332,7 @@ function seenBy (peerId: string, reports: readonly NodeReport[]): string {
 
 /** Lists streams with two certified histories. Empty unless something is seriously wrong. */
 function forksTable (reports: readonly NodeReport[], output: Pick<Output, 'isTerminal' | 'nameOf'>): string[] {
-  const forks = makeTable(['FORKED STREAM', 'height', 'seen by', 'found', 'epoch', 'below', 'certified block'])
+  const forks = makeTable(['FORKED STREAM', 'height', 'seen by', 'found', 'epoch', 'below', 'certified record'])
   for (const { peerId, status } of reports) {
     for (const { name, height, foundAt, first, second } of status?.forks ?? []) {
       forks.push([

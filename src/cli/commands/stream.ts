@@ -30,7 +30,7 @@ export const command = defineCommand('stream', 'create, list, alter, trim, erase
   commands: [
     createCommand,
     alterCommand,
-    defineCommand('trim <stream>', "delete a stream's oldest blocks permanently", {
+    defineCommand('trim <stream>', "delete a stream's oldest records permanently", {
       example: 'orders --before 30d',
       required: '--before <position>',
       options: cli =>
@@ -105,7 +105,7 @@ export const command = defineCommand('stream', 'create, list, alter, trim, erase
         await output.summary({ name: stream.name, stream: stream.id, locked: true }, [`locked ${stream.name}`])
       }
     }),
-    defineCommand('remove <stream>', 'remove a stream: its name is free immediately, its blocks are deleted later', {
+    defineCommand('remove <stream>', 'remove a stream: its name is free immediately, its records are deleted later', {
       example: 'orders --grace 7d',
       options: cli =>
         withStream(cli)
@@ -158,7 +158,7 @@ export const command = defineCommand('stream', 'create, list, alter, trim, erase
     }),
     defineCommand(
       'recover <stream>',
-      'continue a stream whose last segment has permanently lost most of its shards, with the remaining blocks',
+      'continue a stream whose last segment has permanently lost most of its copies, with the remaining records',
       {
         example: 'orders/2 --accept-loss',
         options: cli =>
@@ -166,12 +166,12 @@ export const command = defineCommand('stream', 'create, list, alter, trim, erase
             .option('accept-loss', {
               type: 'boolean',
               default: false,
-              describe: 'accept that blocks stored only on the lost shards are permanently lost'
+              describe: 'accept that records stored only on the lost copies are permanently lost'
             })
             .option('recovery-key', recoveryKeyOption)
             .option(
               'keep',
-              textOption('peer id of the node whose history continues, if the shards have signed several')
+              textOption('peer id of the node whose history continues, if the copies have signed several')
             )
             .option('skip', skipOption),
         run: ({ stream: name, acceptLoss, recoveryKey: file, skip, keep }) => async ({ client, terminal, output }) => {
@@ -192,8 +192,8 @@ export const command = defineCommand('stream', 'create, list, alter, trim, erase
           }, [
             `${isNew ? 'recovered' : 'completed the earlier recovery of'} ${stream.name}`,
             `recovery ${describeRecovery(recovery)}`,
-            `any blocks that were written from height ${recovery.cut} on are lost`,
-            'a recovery can tear transactions: other streams keep their part of those that wrote these blocks',
+            `any records that were written from height ${recovery.cut} on are lost`,
+            'a recovery can tear transactions: other streams keep their part of those that wrote these records',
             ...missing.map(({ from, to }) =>
               `no node has the heights ${from} to ${to - 1}: restore them from a backup, or trim them`
             )
@@ -236,7 +236,7 @@ async function trimStream (
   output: Output
 ): Promise<void> {
   if (before instanceof Date && before.getTime() > terminal.startedAtMs) {
-    throw new UsageError(`--before: ${describeTime(before)} is in the future; to delete all blocks, use end`)
+    throw new UsageError(`--before: ${describeTime(before)} is in the future; to delete all records, use end`)
   }
   const signal = terminal.interrupt
   const stream = await client.openStream(name, { signal })
@@ -257,8 +257,8 @@ async function trimStream (
   const from = before instanceof Date ? describeTime(before) : placeWords(place)
   if (deleted.blocks > 0) {
     output.note(
-      `${stream.name} keeps all blocks since ${from}. Earlier ones are deleted permanently: ${
-        formatCount(deleted.blocks, 'block')
+      `${stream.name} keeps all records since ${from}. Earlier ones are deleted permanently: ${
+        formatCount(deleted.blocks, 'entry', 'entries')
       } in ${formatCount(deleted.segments, 'segment')}, at most ${
         formatSize(deleted.segments * stream.settings.segmentBytes)
       } per copy`

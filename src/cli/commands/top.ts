@@ -37,11 +37,11 @@ export const command = defineCommand('top', 'show the busiest streams until Ctrl
         return undefined
       }
 
-      const table = makeTable(['stream', 'blocks/s', 'bytes/s', 'end', 'master'])
-      for (const { name, blocksPerSecond, bytesPerSecond, end, master } of busy) {
+      const table = makeTable(['stream', 'records/s', 'bytes/s', 'end', 'master'])
+      for (const { name, recordsPerSecond, bytesPerSecond, end, master } of busy) {
         table.push([
           output.isTerminal ? cut(name, NAME_LENGTH) : name,
-          Math.round(blocksPerSecond),
+          Math.round(recordsPerSecond),
           bytesPerSecond == null ? '' : `${formatSize(bytesPerSecond)}/s`,
           end,
           master == null ? '' : nodeInTable(master, output)
@@ -67,7 +67,7 @@ interface Seen {
 /** The activity of a stream. */
 export interface Busy {
   readonly name: string
-  readonly blocksPerSecond: number
+  readonly recordsPerSecond: number
   readonly bytesPerSecond?: number
   readonly end: number
   readonly master?: string
@@ -103,8 +103,8 @@ export function busiest (before: ReadonlyMap<string, Seen>, now: ReadonlyMap<str
       name,
       end,
       master,
-      blocksPerSecond: Math.max(0, end - (last?.end ?? 0)) / seconds,
+      recordsPerSecond: Math.max(0, end - (last?.end ?? 0)) / seconds,
       bytesPerSecond: isSame ? Math.max(0, bytes - last.bytes) / seconds : undefined
     }
-  }).sort((a, b) => b.blocksPerSecond - a.blocksPerSecond || (a.name < b.name ? -1 : 1))
+  }).sort((a, b) => b.recordsPerSecond - a.recordsPerSecond || (a.name < b.name ? -1 : 1))
 }

@@ -29,12 +29,12 @@ export const verifyCommand = defineCommand('verify <stream>', "verify a stream's
       .option('lineage', {
         type: 'boolean',
         default: false,
-        describe: 'also verify that the blocks of each pipeline come from its source, in order and without duplicates'
+        describe: 'also verify that the records of each pipeline come from its source, in order and without duplicates'
       })
       .option(
         'log',
         textOption(
-          'URL or directory of a published log, which must contain the hash of every block up to its checkpoint'
+          'URL or directory of a published log, which must contain the hash of every record up to its checkpoint'
         )
       )
       .options(archiveOptions).requires('accept-erased', 'archive').requires('run', 'archive').conflicts(
@@ -170,19 +170,17 @@ async function verifyStream<Result extends VerifyResult> (
       progress.stop()
     })
   const seconds = (performance.now() - startedAt) / 1000
-  const { blocks, certificates, recoveries, survivors } = result
-  const total = blocks.data + blocks.seal + blocks.producers
+  const { entries, certificates, recoveries, survivors } = result
   const lines = [
-    `verified ${name}: ${formatCount(total, 'block')} in ${formatCount(result.segments, 'segment')}, ${
+    `verified ${name}: ${formatCount(entries.data, 'record')} in ${formatCount(result.segments, 'segment')}, ${
       formatSize(result.bytes)
     } in ${seconds.toFixed(2)} s`,
-    `blocks by kind: data ${blocks.data}, seals ${blocks.seal}, producers ${blocks.producers}`,
     ...(result.trimmed == null
       ? []
       : [
         `the first ${formatCount(result.trimmed.segments, 'segment was', 'segments were')} ${
           survivors == null ? 'trimmed' : 'compacted'
-        }: verified ${isSigned ? 'their seals, and ' : ''}all blocks since height ${result.trimmed.to}`
+        }: verified ${isSigned ? 'their seals, and ' : ''}all records since height ${result.trimmed.to}`
       ]),
     ...(survivors == null
       ? []
@@ -192,17 +190,17 @@ async function verifyStream<Result extends VerifyResult> (
         }`
       ]),
     result.genesis
-      ? 'the genesis matches the id of the stream'
-      : 'no node has the genesis: the first segment could not be checked against the id of the stream',
+      ? "the stream's id matches"
+      : "not checked: the stream's id, because no node has the stream's first description",
     isSigned
-      ? `${formatCount(certificates, 'certificate')}: each seal is signed by a majority of its segment's shards${
+      ? `${formatCount(certificates, 'certificate')}: each seal is signed by a majority of its segment's copies${
         recoveries.length > 0 ? ', except for these' : ''
       }`
       : "not checked: the nodes' signatures, because of --trust node",
     ...recoveries.map(recovery => `recovery ${describeRecovery(recovery)}`),
     ...(result.erased > 0
       ? [
-        `the data of ${formatCount(result.erased, 'block')} was erased`,
+        `the data of ${formatCount(result.erased, 'record')} was erased`,
         `not checked: whether those erasures were justified. To list them: catenary stream erasures ${name}`
       ]
       : []),
@@ -245,10 +243,10 @@ async function verifyPublished (
     result,
     [
       `verified the log ${result.origin}: it has the hashes of the first ${
-        formatCount(result.size, 'block')
+        formatCount(result.size, 'record')
       } of ${stream.name}${result.from > 0 ? `, of which ${result.from} were trimmed and could not be compared` : ''}`,
       ...result.lost > 0
-        ? [`${formatCount(result.lost, 'block')} in it could not be compared, because a recovery has cut them off`]
+        ? [`${formatCount(result.lost, 'record')} in it could not be compared, because a recovery has cut them off`]
         : [],
       `its checkpoint is signed by ${result.key}`
     ].join('\n')

@@ -37,7 +37,7 @@ export interface InputOptions {
   /** number of lines or records to skip at the start of the whole input */
   readonly skip: number
   /** maximum size of a block */
-  readonly blockBytesMax: number
+  readonly recordBytesMax: number
   readonly interrupt: AbortSignal
   /** if given, the unfinished last line of a growing log is left out, and reported by this function */
   readonly onUnfinished?: (source: Source) => void
@@ -177,7 +177,7 @@ export class BlockInput {
    * blocks before that
    */
   async *blocks (): AsyncGenerator<Uint8Array[], void, undefined> {
-    const { binary, crlf, blockBytesMax } = this.#options
+    const { binary, crlf, recordBytesMax } = this.#options
     let skip = this.#options.skip
 
     for (const source of this.#sources) {
@@ -188,8 +188,8 @@ export class BlockInput {
       }
       this.#begun.push(begun)
       const cut = binary
-        ? toRecords(blockBytesMax, { skip, onSkipped })
-        : toLines(blockBytesMax, { skip, crlf, onSkipped })
+        ? toRecords(recordBytesMax, { skip, onSkipped })
+        : toLines(recordBytesMax, { skip, crlf, onSkipped })
       for await (const blocks of pipe(this.#finishedPartOf(source), cut)) {
         begun.count += blocks.length
         this.taken += blocks.length
@@ -220,7 +220,7 @@ export class BlockInput {
   }
 
   async *#finishedPartOf (source: Source): AsyncGenerator<Uint8Array, void, undefined> {
-    const { binary, blockBytesMax, onUnfinished } = this.#options
+    const { binary, recordBytesMax, onUnfinished } = this.#options
     if (binary || onUnfinished == null || source.isGrowingLog !== true) {
       yield* this.#chunksOf(source)
       return
@@ -230,7 +230,7 @@ export class BlockInput {
       const bytes = rest.length === 0 ? chunk : Buffer.concat([rest, chunk])
       const end = bytes.lastIndexOf(NEWLINE) + 1
       // a line that is too long is passed on, to be rejected
-      const passed = bytes.length - end > blockBytesMax ? bytes.length : end
+      const passed = bytes.length - end > recordBytesMax ? bytes.length : end
       rest = bytes.subarray(passed)
       if (passed > 0) {
         yield bytes.subarray(0, passed)

@@ -4,7 +4,7 @@ import { encodeRecord, encodeValue, valueOfRecord } from '../../chain/index.js'
 import { textOption } from '../syntax/arguments.js'
 import { UsageError } from '../syntax/usage-error.js'
 import type { Settings } from '../../chain/index.js'
-import type { StreamBlock } from '../../api/surface.js'
+import type { StreamRecord } from '../../api/surface.js'
 
 export interface RecordOptions {
   /** text between key and value; without it, lines have no keys */
@@ -100,17 +100,17 @@ export function parseHeader (text: string): readonly [name: string, value: strin
   return [text.slice(0, at), text.slice(at + 1)]
 }
 
-type Part = (block: StreamBlock, isRecord: boolean) => string | Uint8Array
+type Part = (block: StreamRecord, isRecord: boolean) => string | Uint8Array
 
 const FIELDS: Readonly<Record<string, Part>> = {
   h: ({ height }) => String(height),
   p: ({ partition }) => String(partition),
-  k: (block, isRecord) => (isRecord ? block.record().key : undefined) ?? '',
+  k: (block, isRecord) => (isRecord ? block.parts().key : undefined) ?? '',
   v: valueOf,
   H: (block, isRecord) =>
     isRecord
       ? Buffer.concat(
-        block.record().headers.flatMap((
+        block.parts().headers.flatMap((
           { name, value },
           index
         ) => [Buffer.from(`${index === 0 ? '' : ','}${name}=`), value ?? Buffer.alloc(0)])
@@ -142,7 +142,7 @@ export function parseFormat (format: string): Part {
 }
 
 /** Returns the part of a block that is printed by default. */
-export function valueOf ({ data }: Pick<StreamBlock, 'data'>, isRecord: boolean): Uint8Array {
+export function valueOf ({ data }: Pick<StreamRecord, 'data'>, isRecord: boolean): Uint8Array {
   return isRecord ? valueOfRecord(data) ?? Buffer.alloc(0) : data
 }
 

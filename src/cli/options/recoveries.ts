@@ -28,7 +28,7 @@ export const recoveryKeyOption = textOption('file with the recovery key that sig
 
 export const skipOption = numberOption(
   { min: 0, max: 2 ** 52, whole: true },
-  'heights to add to the gap, if the stream has had over a million blocks per second on average'
+  'heights to add to the gap, if the stream has had over a million records per second on average'
 )
 
 /** Loads the key of `--recovery-key`. */

@@ -1,4 +1,4 @@
-import type { AckedFrame } from '../../api/surface.js'
+import type { AckedBatch } from '../../api/surface.js'
 import type { Output } from './terminal.js'
 
 /** maximum number of tokens waiting to be printed; beyond it, reading pauses */
@@ -13,7 +13,7 @@ export class ProgressCounter {
   readonly #output: Output
   readonly #withTokens: boolean
   readonly #onCount: (count: number) => void
-  #lastAcked: AckedFrame | undefined
+  #lastAcked: AckedBatch | undefined
   /** lines of blocks that were acknowledged before earlier ones, by sequence */
   readonly #early = new Map<number, string>()
   #nextSequence = 1
@@ -31,7 +31,7 @@ export class ProgressCounter {
     return this.#lastAcked?.token(this.#lastAcked.count - 1)
   }
 
-  add (acked: AckedFrame): void {
+  add (acked: AckedBatch): void {
     this.blocks += acked.count
     this.first ??= acked.height
     this.last = acked.height + acked.count - 1
@@ -48,7 +48,7 @@ export class ProgressCounter {
    *
    * @param inOrder - the number of those blocks
    */
-  addOfPartition (acked: AckedFrame, partition: number, inOrder: number): void {
+  addOfPartition (acked: AckedBatch, partition: number, inOrder: number): void {
     if (this.#withTokens) {
       acked.sequences().forEach((sequence, index) => {
         this.#early.set(sequence, this.#lineOf(acked, index, partition))
@@ -86,7 +86,7 @@ export class ProgressCounter {
     this.#printed.catch(() => {})
   }
 
-  #lineOf (acked: AckedFrame, index: number, partition?: number): string {
+  #lineOf (acked: AckedBatch, index: number, partition?: number): string {
     const { token, height, timestamp, provisional } = acked.result(index)
 
     return this.#output.isJson ? JSON.stringify({ token, partition, height, timestamp, provisional }) : token

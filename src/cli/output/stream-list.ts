@@ -31,7 +31,7 @@ export interface Listed extends StreamSummary, Partial<StreamSize> {
 export const ASKED_AT_ONCE = 16
 
 /** the columns of `rowOfStream` */
-export const COLUMNS = ['state', 'blocks', 'bytes', 'last block', 'segment', 'copies']
+export const COLUMNS = ['state', 'entries', 'bytes', 'last record', 'segment', 'copies']
 
 export async function listStreams (client: Client, all: boolean, terminal: Terminal, output: Output): Promise<void> {
   const listed = await describeStreams(
@@ -73,11 +73,11 @@ export async function listPartitions (
 }
 
 export function rowOfStream (
-  { state, end, blocks, bytes, lastTimestamp, segment, copies }: Listed
+  { state, end, entries, bytes, lastTimestamp, segment, copies }: Listed
 ): Array<string | number> {
   return [
     state,
-    blocks ?? '',
+    entries ?? '',
     bytes == null ? '' : formatSize(bytes),
     lastTimestamp == null || end === 0 ? '' : formatTime(lastTimestamp),
     segment ?? '',
@@ -88,7 +88,7 @@ export function rowOfStream (
 /** Combines the rows of a stream's partitions: it has the sums of their sizes, and the fewest copies of any. */
 function sumOf (partitions: readonly Listed[]): Listed {
   const fold = (
-    field: 'end' | 'blocks' | 'bytes' | 'copies',
+    field: 'end' | 'entries' | 'bytes' | 'copies',
     by: (a: number, b: number) => number
   ): number | undefined => {
     const values = partitions.flatMap(listed => listed[field] ?? [])
@@ -106,7 +106,7 @@ function sumOf (partitions: readonly Listed[]): Listed {
       ) ??
         'locked',
     end: fold('end', add),
-    blocks: fold('blocks', add),
+    entries: fold('entries', add),
     bytes: fold('bytes', add),
     copies: fold('copies', Math.min),
     lastTimestamp: times.length === 0 ? undefined : Math.max(...times)
@@ -147,7 +147,7 @@ async function describeStreams (
     const { number, commitEnd: end, bytes, lastTimestamp } = shard
     // a first segment needs no request, which matters with thousands of small streams
     const size = number === 0
-      ? { blocks: end, bytes }
+      ? { entries: end, bytes }
       : await (await client.openPartition(summary.stream, { signal })).size(signal, { number, end, bytes })
     const master = masters.get(shard.segment)
 

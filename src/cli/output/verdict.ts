@@ -42,18 +42,18 @@ export function findProblems (
     status.nodes.some(({ peerId, connected }) => !connected && peerId !== status.peerId && answering.has(peerId))
 
   const problems: string[] = []
-  const add = (count: number, noun: string, problem: string): void => {
+  const add = (count: number, noun: string, problem: string, plural = `${noun}s`): void => {
     if (count > 0) {
-      problems.push(`${formatCount(count, `${noun} has`, `${noun}s have`)} ${problem}`)
+      problems.push(`${formatCount(count, `${noun} has`, `${plural} have`)} ${problem}`)
     }
   }
   add(streamsOf(statuses.flatMap(({ forks }) => forks.map(({ first }) => first))).size, 'stream', 'forked')
   add(masterlessStreams(shards).size, 'stream', 'no master')
   add(nodes.filter(cells => cells.some(({ status }) => status == null)).length, 'node', 'not responded')
   add(nodesWith(isCutOff), 'node', 'no connection to a running node')
-  add(nodesWith(({ roomBytes }) => roomBytes < ROOM_BYTES_MIN), 'node', 'almost no free disk space')
+  add(nodesWith(({ freeBytes }) => freeBytes < ROOM_BYTES_MIN), 'node', 'almost no free disk space')
   add(counted.filter(({ shortSegments }) => shortSegments > 0).length, 'stream', 'too few copies')
-  add(shards.filter(isTroubled).length, 'shard', 'reported a problem')
+  add(shards.filter(isTroubled).length, 'copy', 'reported a problem', 'copies')
   add(counted.filter(count => count.zoneMajority?.isAvoidable === true).length, 'stream', 'too many copies in one zone')
   add(nodesWith(({ overloadedMs }) => overloadedMs != null), 'node', 'too much load')
   add(nodesWith(({ servesKafka }) => isKafkaServed && servesKafka !== true), 'node', 'no listener for Kafka clients')

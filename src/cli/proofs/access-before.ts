@@ -37,7 +37,7 @@ export async function accessAt (
     if (isAfter(batch.from)) {
       break
     }
-    for (const { height, timestamp, data } of batch.blocks()) {
+    for (const { height, timestamp, data } of batch.records()) {
       const read = await commandOf(data, state, verifySignature)
       const command = read instanceof InvalidDescriptorError ? undefined : read
       if (isIncluded(height, command?.takenAt ?? timestamp)) {

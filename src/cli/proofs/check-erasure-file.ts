@@ -27,8 +27,8 @@ export async function checkErasureFile (
     throw new InvalidProofError(`it is of stream ${all.map(({ stream }) => stream).join(', ')}, not of ${expected}`)
   }
   const isStreamConfirmed = expected != null
-  if (isStreamConfirmed && !streams.every(({ isSignedByShards }) => isSignedByShards)) {
-    throw new InvalidProofError("the nodes that signed it don't include a majority of the stream's last shards")
+  if (isStreamConfirmed && !streams.every(({ isSignedByMajority }) => isSignedByMajority)) {
+    throw new InvalidProofError("the nodes that signed it don't include a majority of the stream's last copies")
   }
   const report = reportOf(streams.flatMap(({ statements }) => statements))
   const verdict = isStreamConfirmed ? 'valid' : 'consistent'

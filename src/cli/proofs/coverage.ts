@@ -18,7 +18,7 @@ export class Coverage {
     return this.records === 1 && this.to === this.from + 1
   }
 
-  add ({ from, to, blocks, erased, leftOut }: Proven): void {
+  add ({ from, to, records: blocks, erased, leftOut }: Proven): void {
     if (this.proofs === 0) {
       this.from = from
     }

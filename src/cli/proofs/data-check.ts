@@ -2,7 +2,7 @@
 import { readFile } from 'node:fs/promises'
 import { bytesEqual, equalUnsigned, LARGE_BLOCK_BYTES_MAX } from '../../chain/index.js'
 import { BlockInput } from '../input/input.js'
-import type { ProvenBlock } from '../../chain/index.js'
+import type { VerifiedRecord } from '../../chain/index.js'
 import type { InputOptions, Source } from '../input/input.js'
 
 const WAYS = [
@@ -15,7 +15,7 @@ const WAYS = [
 export class DataCheck {
   readonly #ways: readonly Way[]
   readonly #paths: readonly string[]
-  #first: ProvenBlock | undefined
+  #first: VerifiedRecord | undefined
   #count = 0
 
   /** @param toBlock - converts a line to a block as `append` did */
@@ -29,7 +29,7 @@ export class DataCheck {
     this.#paths = paths
     this.#ways = WAYS.flatMap(({ encoded, ...way }) => [false, true].map(ofFirstWriter => {
       return new Way(
-        new BlockInput(sources, { ...way, skip, blockBytesMax: LARGE_BLOCK_BYTES_MAX, interrupt }),
+        new BlockInput(sources, { ...way, skip, recordBytesMax: LARGE_BLOCK_BYTES_MAX, interrupt }),
         way,
         ofFirstWriter,
         encoded ? data => data : toBlock
@@ -37,7 +37,7 @@ export class DataCheck {
     }))
   }
 
-  async add (block: ProvenBlock, isRecord: boolean): Promise<void> {
+  async add (block: VerifiedRecord, isRecord: boolean): Promise<void> {
     this.#first ??= block
     this.#count++
     for (const way of this.#ways) {
@@ -95,15 +95,15 @@ class Way {
     this.#toBlock = toBlock
   }
 
-  async take ({ height, data }: ProvenBlock, isRecord: boolean): Promise<void> {
+  async take ({ height, data }: VerifiedRecord, isRecord: boolean): Promise<void> {
     if (this.misfit != null) {
       return
     }
     const expected = await this.#next()
     if (expected == null) {
-      this.misfit ??= `the data ends before the block at height ${height}`
+      this.misfit ??= `the data ends before the record at height ${height}`
     } else if (!(isRecord ? equalUnsigned : bytesEqual)(this.#toBlock(expected), data)) {
-      this.misfit = `the block at height ${height} differs from ${this.#place()}`
+      this.misfit = `the record at height ${height} differs from ${this.#place()}`
     } else {
       this.matched++
     }
@@ -114,7 +114,7 @@ class Way {
 
   async finish (): Promise<void> {
     if (this.misfit == null && await this.#next() != null) {
-      this.misfit = `the blocks end before ${this.#place()}`
+      this.misfit = `the records end before ${this.#place()}`
     }
     await this.#source.return()
   }

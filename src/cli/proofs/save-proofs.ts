@@ -21,7 +21,7 @@ async function written<T> (step: Promise<T>): Promise<T> {
     return await step
   } catch (err) {
     throw new InvalidArgumentError(
-      `the blocks were appended, but the proof could not be written: ${(err as Error).message}`,
+      `the records were appended, but the proof could not be written: ${(err as Error).message}`,
       { cause: err }
     )
   }

@@ -95,7 +95,7 @@ async function demonstrate (
     output.note(`reading everything back from ${survivor.peerId}`)
     const { readBack, lost } = await readBackFrom(survivor, testnet, stream.name, lines, signal)
     output.note('verifying the chain')
-    const { blocks, segments, to } = await stream.verify({ signal })
+    const { entries: blocks, segments, to } = await stream.verify({ signal })
 
     output.note(`restarting ${written.killed.peerId}`)
     const restartedAt = performance.now()
@@ -169,7 +169,7 @@ async function readBackFrom (
     let readBack = 0
     let matched = 0
     for await (const batch of stream.frames({ node: node.peerId, signal })) {
-      for (const block of batch.blocks()) {
+      for (const block of batch.records()) {
         const line = lines[readBack++]
         matched += line != null && equals(line, block.bytes()) ? 1 : 0
       }
@@ -212,17 +212,17 @@ async function report (figures: Figures, output: Output): Promise<void> {
   await output.result(
     figures,
     [
-      `appended   ${appended} blocks in ${(appendMs / 1000).toFixed(2)} s, including the pause`,
+      `appended   ${appended} records in ${(appendMs / 1000).toFixed(2)} s, including the pause`,
       `paused     ${pauseMs.toFixed(0)} ms, when the master was killed`,
-      `read back  ${readBack} blocks from another node`,
+      `read back  ${readBack} records from another node`,
       `lost       ${lost}`,
-      `verified   ${verified} blocks in ${formatCount(segments, 'segment')}`,
+      `verified   ${verified} records in ${formatCount(segments, 'segment')}`,
       `caught up  ${(caughtUpMs / 1000).toFixed(2)} s after the killed node was restarted`
     ].join('\n')
   )
 
   if (lost !== 0 || readBack !== appended || verified !== appended) {
-    throw new InternalError(`of ${appended} blocks ${lost} were lost, ${readBack} were read and ${verified} verified`)
+    throw new InternalError(`of ${appended} records ${lost} were lost, ${readBack} were read and ${verified} verified`)
   }
 }
 

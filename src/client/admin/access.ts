@@ -29,13 +29,13 @@ import type { PeerAddresses } from '../../protocols/directory/service.js'
  */
 export interface QuotaOptions {
   /** bytes that streams created under this grant may use on all nodes together, until they are purged */
-  readonly roomBytes?: number
+  readonly diskSpaceBytes?: number
   /** number of streams that may be created under this grant. Removed streams count until they are purged */
   readonly streams?: number
   /** bytes that may be appended per second at each node. Reads have a limit of the same size */
   readonly bytesPerSecond?: number
-  /** blocks appended per second at each node */
-  readonly blocksPerSecond?: number
+  /** records appended per second at each node */
+  readonly recordsPerSecond?: number
 }
 
 export interface GrantOptions {
@@ -129,10 +129,10 @@ const GRANT = new Options(
     streams: pattern.needed,
     until: futureTime.notUndefined('grant the rights permanently'),
     quota: group<QuotaOptions>({
-      roomBytes: whole(0).notUndefined(NO_LIMIT),
+      diskSpaceBytes: whole(0).notUndefined(NO_LIMIT),
       streams: whole(0).notUndefined(NO_LIMIT),
       bytesPerSecond: whole(1).notUndefined(NO_LIMIT),
-      blocksPerSecond: whole(1).notUndefined(NO_LIMIT)
+      recordsPerSecond: whole(1).notUndefined(NO_LIMIT)
     }).notUndefined(NO_LIMIT),
     signal: abortSignal
   } satisfies OptionTable<GrantOptions>
@@ -264,7 +264,7 @@ export class ClusterAccess {
   }
 
   /**
-   * Returns the peer id of the key with this name, or undefined if no key has it. A majority of the catalog's shards
+   * Returns the peer id of the key with this name, or undefined if no key has it. A majority of the catalog's copies
    * confirms the answer, so that a malicious node can't pass off its own key under the name.
    */
   async keyNamed (name: string, options: CallOptions = {}): Promise<string | undefined> {
@@ -286,7 +286,7 @@ export class ClusterAccess {
           signal
         })
         if (answer == null) {
-          throw new BusyError(`No majority of the catalog's shards confirms which key has the name ${name}`)
+          throw new BusyError(`No majority of the catalog's copies confirms which key has the name ${name}`)
         }
 
         return answer === '' ? undefined : answer

@@ -141,7 +141,7 @@ export class CatalogClient {
     if (result.answer == null) {
       const [, reasons] = dissentersOf(shards, result, height)
       throw new ProtocolError(
-        `${node} acknowledged the command, but no majority of the catalog's shards confirms it (${reasons.join('; ')})`,
+        `${node} acknowledged the command, but no majority of the catalog's copies confirms it (${reasons.join('; ')})`,
         { retryable: true }
       )
     }

@@ -97,7 +97,9 @@ export async function chooseCut (request: CutRequest, signal: AbortSignal): Prom
     }
   }
 
-  throw new InvalidCertificateError(`no copy of segment ${segment.segment} has the blocks that its last receipt covers`)
+  throw new InvalidCertificateError(
+    `no copy of segment ${segment.segment} has the records that its last receipt covers`
+  )
 }
 
 /** Returns the remaining blocks of the last segment. The result can be iterated only once. */

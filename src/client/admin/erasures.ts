@@ -28,7 +28,7 @@ import type { CallOptions } from '../options.js'
 import type { Prover } from '../read/prover.js'
 import type { ReadOptions, StreamOptions } from '../read/read-options.js'
 import type { ReaderContext } from '../read/read-plan.js'
-import type { BlockToErase } from '../validators.js'
+import type { RecordToErase } from '../validators.js'
 import type { ReadBatch } from '../read/survivor-batch.js'
 import type { ErasureReport } from './erasure-reports.js'
 import type { LatestRecord } from './uncovered-keys.js'
@@ -110,7 +110,7 @@ export class PartitionErasures extends ErasureReports {
   }
 
   /** Does the work of `Stream.erase`. */
-  async request (blocks: readonly BlockToErase[], options: EraseOptions = {}): Promise<Erasure> {
+  async request (blocks: readonly RecordToErase[], options: EraseOptions = {}): Promise<Erasure> {
     return await this.#request(blocks, options, { checksKeys: true })
   }
 
@@ -120,21 +120,21 @@ export class PartitionErasures extends ErasureReports {
    * @param searchedFrom - set if a search has found the blocks, or none: the first height that it could see
    * @internal
    */
-  async requestPart (blocks: readonly BlockToErase[], options: EraseOptions, searchedFrom?: Height): Promise<Erasure> {
+  async requestPart (blocks: readonly RecordToErase[], options: EraseOptions, searchedFrom?: Height): Promise<Erasure> {
     return await this.#request(blocks, options, { checksKeys: false, searchedFrom })
   }
 
-  async #request (blocks: readonly BlockToErase[], options: EraseOptions, how: Submission): Promise<Erasure> {
+  async #request (blocks: readonly RecordToErase[], options: EraseOptions, how: Submission): Promise<Erasure> {
     return await this.requestAt(await this.#submit(blocks, options, how), options.signal)
   }
 
   /** Throws what `request` would throw, and changes nothing. @internal */
-  async check (blocks: readonly BlockToErase[], options: EraseOptions = {}): Promise<void> {
+  async check (blocks: readonly RecordToErase[], options: EraseOptions = {}): Promise<void> {
     await this.#submit(blocks, options, { checksKeys: true, dryRun: true })
   }
 
   /** Throws what `requestPart` would throw, and changes nothing. @internal */
-  async checkPart (blocks: readonly BlockToErase[], options: EraseOptions, searchedFrom?: Height): Promise<void> {
+  async checkPart (blocks: readonly RecordToErase[], options: EraseOptions, searchedFrom?: Height): Promise<void> {
     await this.#submit(blocks, options, { checksKeys: false, dryRun: true, searchedFrom })
   }
 
@@ -179,11 +179,11 @@ export class PartitionErasures extends ErasureReports {
       : (await calls.run(signal, async signal => await proven.newest(this.#context, signal))).descriptor
   }
 
-  async #submit (blocks: readonly BlockToErase[], options: EraseOptions, how: Submission): Promise<Height> {
+  async #submit (blocks: readonly RecordToErase[], options: EraseOptions, how: Submission): Promise<Height> {
     const { checksKeys, dryRun = false, searchedFrom } = how
     const { delayMs, reference, signal } = ERASE_OPTIONS.of(options)
     const found = new Map<Height, string | undefined>()
-    for (const block of blocksToErase.needed.check(blocks, 'erase: blocks')) {
+    for (const block of blocksToErase.needed.check(blocks, 'erase: records')) {
       if (typeof block === 'number') {
         found.set(block, found.get(block))
       } else if (typeof block === 'string') {
@@ -199,7 +199,7 @@ export class PartitionErasures extends ErasureReports {
     const heights = await this.withEarlierRecords(named, signal)
     const last = heights.at(-1)
     if (last == null && searchedFrom == null) {
-      throw new InvalidArgumentError('erase: no blocks given')
+      throw new InvalidArgumentError('erase: no records given')
     }
     const lastHash = last == null ? new Uint8Array(0) : await this.#hashOf(last, found.get(last), signal)
 
@@ -289,7 +289,7 @@ export class PartitionErasures extends ErasureReports {
       throw err
     })
     if (hash == null) {
-      throw new NotErasableError(height, 'there is no such block')
+      throw new NotErasableError(height, 'there is no such record')
     }
 
     return hash

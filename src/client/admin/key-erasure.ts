@@ -18,10 +18,10 @@ import type { Height } from '../../chain/index.js'
 import type { Partition } from '../partition.js'
 import type { Partitions } from '../partitions/partitions.js'
 import type { StreamErasure } from '../partitions/stream-erasures.js'
-import type { BlockToErase } from '../validators.js'
+import type { RecordToErase } from '../validators.js'
 import type { EraseOptions } from './erasures.js'
 import type { AppendOptions } from '../write/write-options.js'
-import type { AppendResult } from '../write/acked-frame.js'
+import type { AppendResult } from '../write/acked-batch.js'
 
 /**
  * the maximum number of blocks in one erasure request. This many fit into a request even if no two of them have
@@ -83,7 +83,7 @@ export async function eraseKey (
   const { tombstone, delayMs, signal } = ERASE_KEY_OPTIONS.of(options)
   const erase = { delayMs, reference: options?.reference, signal }
   if (parts.first.settings.content !== 'records') {
-    throw new InvalidArgumentError(`eraseKey: ${parts.first.name} is a stream of bytes, whose blocks have no keys`)
+    throw new InvalidArgumentError(`eraseKey: ${parts.first.name} is a stream of bytes, whose records have no keys`)
   }
   // All partitions are searched. A key has records in several of them if partitions were added, or if a writer has
   // chosen the partition itself.
@@ -268,7 +268,7 @@ async function writeTombstone (
 }
 
 /** Splits blocks into lists that each fit into one request. Without blocks, there is one empty list. */
-function* requestsFor (blocks: NamedBlocks): Generator<BlockToErase[], void, undefined> {
+function* requestsFor (blocks: NamedBlocks): Generator<RecordToErase[], void, undefined> {
   for (let at = 0; at === 0 || at < blocks.length; at += BLOCKS_AT_ONCE) {
     yield blocks.slice(at, at + BLOCKS_AT_ONCE).map(({ height, token }) => token == null ? height : { height, token })
   }

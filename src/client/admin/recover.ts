@@ -176,7 +176,7 @@ export class Recoverer {
     if (plan.needs === 'nothing') {
       if (plan.recovery == null || !this.#isRecent(plan.recovery)) {
         throw new InvalidArgumentError(
-          `${name} ${cut.isLocked ? 'is locked' : 'still has a majority of its shards'}: there is nothing to recover`
+          `${name} ${cut.isLocked ? 'is locked' : 'still has a majority of its copies'}: there is nothing to recover`
         )
       }
       return { recovery: plan.recovery, isNew: false }
@@ -191,9 +191,9 @@ export class Recoverer {
       this.checkKey(plan, options)
       checkDecided(plan)
       throw new InvalidArgumentError(
-        `${name} has lost most shards of its last segment${
+        `${name} has lost most copies of its last segment${
           cut.dissenters?.length ? ', or a faulty master has made them differ' : ''
-        }, and any blocks that they had from height ${cut.height} on. To continue without those, pass acceptLoss (--accept-loss on the command line). If a backup has them, run catenary restore instead, because they can't return after this recovery`
+        }, and any records that they had from height ${cut.height} on. To continue without those, pass acceptLoss (--accept-loss on the command line). If a backup has them, run catenary restore instead, because they can't return after this recovery`
       )
     }
     const { recovery, isNew } = await this.carryOut(plan, [], options, signal)
@@ -379,7 +379,7 @@ export class Recoverer {
    * `record` has added it to the catalog.
    *
    * @throws {InvalidArgumentError} if the key may not sign the recovery, or this machine's clock is wrong;
-   * {@link NoRoomError}
+   * {@link NoSpaceError}
    */
   async sign (plan: RecoveryPlan, options: SigningOptions, signal: AbortSignal): Promise<SignedRecovery> {
     const { connector, router, options: { clock } } = this.#context
@@ -389,7 +389,7 @@ export class Recoverer {
     checkDecided(plan)
     const { descriptorBytes } = cut.segment
     const { shards, master, nowMicros, recoveryKeys } = await router.call(
-      { anyNodeTo: `choose new shards for ${name}` },
+      { anyNodeTo: `choose new copies for ${name}` },
       async (peer, signal) => ({
         ...await connector.proposeShards(peer, { stream, descriptorBytes }, signal),
         ...await connector.inspectStream(peer, stream, signal)

@@ -10,7 +10,7 @@ import { needsRecords } from './signing.js'
 import type { RejectionReason } from '../../base/errors.js'
 import type { Run } from '../../chain/heights.js'
 import type { Height, StreamId, Timestamp } from '../../chain/index.js'
-import type { StreamBlock } from '../read/block.js'
+import type { StreamRecord } from '../read/stream-record.js'
 import type { AuthorOptions } from './author-options.js'
 import type { PastRecords, Sighting } from './repeat-finder.js'
 
@@ -26,14 +26,14 @@ const WARNED_MAX = 1024
 const warned = new Set<StreamId>()
 
 export interface RejectedBlock {
-  readonly block: StreamBlock
+  readonly block: StreamRecord
   readonly reason: RejectionReason
 }
 
 /** What a check needs of a batch. */
 export interface Divisible<B> extends Run {
   readonly count: number
-  blocks(): Iterable<StreamBlock>
+  records(): Iterable<StreamRecord>
   between(from: Height, to: Height): B
   first(count: number): B
 }
@@ -63,7 +63,7 @@ export class AuthorCheck {
   }
 
   /** Returns the rejected blocks in order, given all data blocks in a range of heights. */
-  async rejectedAmong (blocks: readonly StreamBlock[], range: Run, signal: AbortSignal): Promise<RejectedBlock[]> {
+  async rejectedAmong (blocks: readonly StreamRecord[], range: Run, signal: AbortSignal): Promise<RejectedBlock[]> {
     const reasons = new Map<Height, RejectionReason>()
     const signed: Sighting[] = []
     const erasers = new Map<string, Timestamp>()
@@ -93,12 +93,12 @@ export class AuthorCheck {
       .map(block => ({ block, reason: reasons.get(block.height)! }))
   }
 
-  async accepts (block: StreamBlock, signal: AbortSignal): Promise<boolean> {
+  async accepts (block: StreamRecord, signal: AbortSignal): Promise<boolean> {
     return (await this.rejectedAmong([block], { from: block.height, to: block.height + 1 }, signal)).length === 0
   }
 
   /** @throws {RejectedRecordError} unless the block is accepted */
-  async demand (block: StreamBlock, signal: AbortSignal): Promise<void> {
+  async demand (block: StreamRecord, signal: AbortSignal): Promise<void> {
     const [rejected] = await this.rejectedAmong([block], { from: block.height, to: block.height + 1 }, signal)
     if (rejected != null) {
       throw this.#errorOf(rejected)
@@ -111,11 +111,11 @@ export class AuthorCheck {
    * @param from - there is no other block from this height up to the first of `blocks`
    */
   async filter (
-    blocks: readonly StreamBlock[],
+    blocks: readonly StreamRecord[],
     options: Reporting,
     signal: AbortSignal,
     from = blocks[0]!.height
-  ): Promise<StreamBlock[]> {
+  ): Promise<StreamRecord[]> {
     const accepted = new Set(blocks)
     for (const rejected of await this.rejectedAmong(blocks, { from, to: blocks.at(-1)!.height + 1 }, signal)) {
       accepted.delete(rejected.block)
@@ -136,7 +136,7 @@ export class AuthorCheck {
       let { from } = whole
       do {
         const batch = whole.between(from, whole.to).first(left)
-        const rejections = await this.rejectedAmong([...batch.blocks()], batch, signal)
+        const rejections = await this.rejectedAmong([...batch.records()], batch, signal)
         for (const rejected of rejections) {
           if (from < rejected.block.height) {
             yield batch.between(from, rejected.block.height)
@@ -177,7 +177,7 @@ export class AuthorCheck {
   /** @param known - the answers for this batch. They aren't kept longer, because permissions change */
   async #mayErase (
     peer: string,
-    { timestamp }: StreamBlock,
+    { timestamp }: StreamRecord,
     known: Map<string, Timestamp>,
     signal: AbortSignal
   ): Promise<boolean> {
@@ -188,14 +188,14 @@ export class AuthorCheck {
   }
 
   /** The threads decide nothing. They only spare `#judge` the work for the signatures that are valid. */
-  async #verifyAhead (blocks: readonly StreamBlock[]): Promise<void> {
+  async #verifyAhead (blocks: readonly StreamRecord[]): Promise<void> {
     const records = blocks.map(({ data }) => data)
 
     await verifyInThreads(records, this.#past.id, (data, signature) => mayCount(data, signature, this.#authors))
   }
 
   /** The tombstone of an erasure passes with any author, whose permission the caller still has to check. */
-  #judge ({ data, height, timestamp }: StreamBlock): Sighting & { readonly author: string } | RejectionReason {
+  #judge ({ data, height, timestamp }: StreamRecord): Sighting & { readonly author: string } | RejectionReason {
     const signature = signatureOfRecord(data)
     if (signature == null) {
       return 'unsigned'

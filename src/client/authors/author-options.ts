@@ -3,7 +3,7 @@ import { callback, custom, shown } from '../../base/options.js'
 import { isPeerId } from '../../chain/index.js'
 import type { RejectedRecordError } from '../../base/errors.js'
 import type { OptionTable } from '../../base/options.js'
-import type { StreamBlock } from '../read/block.js'
+import type { StreamRecord } from '../read/stream-record.js'
 
 export interface AuthorsOption {
   /**
@@ -21,7 +21,7 @@ export interface AuthorOptions extends AuthorsOption {
    * returns a promise, the read waits for that promise.
    * @default one process warning for each partition
    */
-  readonly onRejected?: ((error: RejectedRecordError, block: StreamBlock) => unknown) | undefined
+  readonly onRejected?: ((error: RejectedRecordError, block: StreamRecord) => unknown) | undefined
 }
 
 export const authors = custom<readonly string[]>('a list of one or more peer ids', value => {

@@ -3,7 +3,7 @@ import { AuthorCheck } from './author-check.js'
 import { mayEraseUntil } from './erasers.js'
 import type { Clock } from '../../base/clock.js'
 import type { Height, Settings, StreamId } from '../../chain/index.js'
-import type { StreamBlock } from '../read/block.js'
+import type { StreamRecord } from '../read/stream-record.js'
 import type { Selector } from '../../chain/records/selector.js'
 import type { SelectedBatch, SelectedRange } from '../read/key-read.js'
 import type { PollPlan, StreamReads } from '../read/stream-reads.js'
@@ -64,12 +64,12 @@ export class PartitionAuthors {
   }
 
   /** @throws {RejectedRecordError} unless the block is accepted */
-  async demand (block: StreamBlock, plan: AuthorPlan, signal: AbortSignal): Promise<void> {
+  async demand (block: StreamRecord, plan: AuthorPlan, signal: AbortSignal): Promise<void> {
     await this.#withIdle(plan, async check => await check.demand(block, signal))
   }
 
   /** Polls until a block is accepted or none is left, because an empty result must mean that no blocks follow. */
-  async poll (plan: AuthorPlan & PollPlan, signal: AbortSignal): Promise<StreamBlock[]> {
+  async poll (plan: AuthorPlan & PollPlan, signal: AbortSignal): Promise<StreamRecord[]> {
     const untilMs = this.#clock.nowMs() + plan.waitMs
 
     return await this.#withIdle(plan, async check => {
@@ -127,11 +127,11 @@ export class PartitionAuthors {
     from: Height,
     until: Height,
     signal: AbortSignal
-  ): AsyncGenerator<{ blocks(): readonly StreamBlock[] }> {
+  ): AsyncGenerator<{ records(): readonly StreamRecord[] }> {
     // With `follow`, the read waits for the heights that the key indexes don't cover yet.
     const range = { from, until, follow: true, horizon: ANY_HORIZON, trust }
     for await (const { blocks } of this.#partition.select(selector!, range, signal)) {
-      yield { blocks: () => blocks }
+      yield { records: () => blocks }
     }
   }
 }

@@ -17,7 +17,7 @@ import { isErasureTombstone } from '../../chain/records/erasure-tombstone.js'
 import type { Clock } from '../../base/clock.js'
 import type { Run } from '../../chain/heights.js'
 import type { Height, Settings, StreamId } from '../../chain/index.js'
-import type { StreamBlock } from '../read/block.js'
+import type { StreamRecord } from '../read/stream-record.js'
 import type { RecordSignature } from '../../chain/records/record-signature.js'
 
 /** the most fingerprints that one read keeps for all partitions of a stream together */
@@ -35,7 +35,7 @@ export interface PastRecords {
   /** Returns a height below which all blocks are older than `time`. */
   heightAt(time: Date, signal: AbortSignal): Promise<Height>
   /** Yields the blocks of committed heights. It must throw instead of ending early. */
-  read(from: Height, until: Height, signal: AbortSignal): AsyncIterable<{ blocks(): Iterable<StreamBlock> }>
+  read(from: Height, until: Height, signal: AbortSignal): AsyncIterable<{ records(): Iterable<StreamRecord> }>
 }
 
 /** A record with a timely signature. */
@@ -117,7 +117,7 @@ export class RepeatFinder {
     while (this.#end < until) {
       try {
         for await (const batch of this.#past.read(this.#end, until, signal)) {
-          for (const { data, height, timestamp } of batch.blocks()) {
+          for (const { data, height, timestamp } of batch.records()) {
             const signature = signatureOfRecord(data)
             if (signature != null && mayCount(data, signature, this.#authors) && isTimely(signature, timestamp)) {
               see({ height, fingerprint: fingerprintOfRecord(data), signedAtMs: signature.signedAtMs })

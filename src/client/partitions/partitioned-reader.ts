@@ -29,7 +29,7 @@ import { PARTITIONS_MAX } from '../../chain/index.js'
 import { mayBeTime } from '../read/place.js'
 import { onlyGiven } from '../../base/undefined-options.js'
 import type { Height } from '../../chain/index.js'
-import type { StreamBlock } from '../read/block.js'
+import type { StreamRecord } from '../read/stream-record.js'
 import type { ReadOptions } from '../read/read-options.js'
 import type { Partition } from '../partition.js'
 import type { Partitions } from './partitions.js'
@@ -92,7 +92,7 @@ export class StreamReader<V = unknown> {
   /** number of blocks still to yield */
   #left: number
   /** the blocks of the last batch, which the caller may not have taken yet */
-  #current: { readonly batch: ReadBatch, readonly blocks: ReturnType<ReadBatch['blocks']> } | undefined
+  #current: { readonly batch: ReadBatch, readonly blocks: ReturnType<ReadBatch['records']> } | undefined
   /** the position until the read has a cursor */
   #start: ExactPosition | undefined
 
@@ -118,11 +118,11 @@ export class StreamReader<V = unknown> {
     )
   }
 
-  blocks (): Read<StreamBlock<V>> {
-    const take = (batch: ReadBatch): { blocks: () => ReturnType<ReadBatch<V>['blocks']> } => {
-      const blocks = this.#typed(batch).blocks()
+  records (): Read<StreamRecord<V>> {
+    const take = (batch: ReadBatch): { records: () => ReturnType<ReadBatch<V>['records']> } => {
+      const blocks = this.#typed(batch).records()
       this.#current = { batch, blocks }
-      return { blocks: () => blocks }
+      return { records: () => blocks }
     }
 
     return this.#withPosition(
@@ -304,7 +304,7 @@ export class StreamReader<V = unknown> {
       for await (
         const batch of stream[this.#call](onlyGiven({ last, until: starts[partition], fresh, node, trust, signal }))
       ) {
-        for (const { height, timestamp } of batch.blocks()) {
+        for (const { height, timestamp } of batch.records()) {
           const run = runs.at(-1)
           if (run?.timestamp === timestamp && run.to === height) {
             run.to++

@@ -25,7 +25,7 @@ import { BlockCursor, fromText, PARTITIONS_MAX, producerIdOf } from '../../chain
 import { PRODUCER_NAME_MAX } from '../../chain/pb/options.pb.js'
 import { closeLimit } from '../closing.js'
 import { CALL_OPTIONS } from '../options.js'
-import { transientBytesFor } from '../write/block-data.js'
+import { transientBytesFor } from '../write/record-input.js'
 import { blockBytesMaxOf } from '../write/frame-size.js'
 import { FLUSH_OPTIONS, resolveWriterOptions } from '../write/write-options.js'
 import { sinkInto } from '../write/writer.js'
@@ -35,11 +35,11 @@ import { mustSign, stamped } from '../authors/signing.js'
 import type { Sequence } from '../../chain/index.js'
 import type { CloseOptions } from '../closing.js'
 import type { CallOptions } from '../options.js'
-import type { StreamAppendResult } from '../write/acked-frame.js'
+import type { StreamAppendResult } from '../write/acked-batch.js'
 import type { PendingAppend } from '../write/append-queue.js'
-import type { BlockData, ToBytes } from '../write/block-data.js'
+import type { RecordInput, ToBytes } from '../write/record-input.js'
 import type { FlushOptions, WriterOptions } from '../write/write-options.js'
-import type { BlockSource, FrameOptions, Writer } from '../write/writer.js'
+import type { RecordSource, FrameOptions, Writer } from '../write/writer.js'
 import type { Partitions } from './partitions.js'
 
 export interface RouteOptions {
@@ -92,12 +92,12 @@ interface FormerRoutes extends Routes {
 }
 
 /**
- * Writes blocks to a stream, in batches and pipelined. Blocks have sequence numbers, so a block that is sent again is
- * written once. The blocks of one partition, and the records of one key, keep their order, even while partitions are
- * added. A failure in any partition is final: the writer rejects every later call, and unacknowledged blocks may have
- * been written.
+ * Writes records to a stream, in batches and pipelined. Records have sequence numbers, so a record that is sent again
+ * is written once. The records of one partition, and the records of one key, keep their order, even while partitions
+ * are added. A failure in any partition is final: the writer rejects every later call, and unacknowledged records may
+ * have been written.
  */
-export class StreamWriter<Data = BlockData> {
+export class StreamWriter<Data = RecordInput> {
   /** the producer's name */
   readonly name: string
   readonly #partitions: Partitions
@@ -110,7 +110,7 @@ export class StreamWriter<Data = BlockData> {
    * master would refuse its repeats as other data. It asks the partitions what they have, and leaves that out.
    */
   readonly #skipsWritten: boolean
-  #blockBytesMax: number
+  #recordBytesMax: number
   /**
    * Records without a key go to the partitions in turn, beginning with this partition. It is derived from the writer's
    * name
@@ -163,7 +163,7 @@ export class StreamWriter<Data = BlockData> {
     this.#onAck = options?.onAck
     this.#toBytes = transientBytesFor(settings.content)
     this.#hasKeys = settings.content === 'records'
-    this.#blockBytesMax = blockBytesMaxOf(settings)
+    this.#recordBytesMax = blockBytesMaxOf(settings)
     this.#first = partitionOfKey(fromText(this.name), PARTITIONS_MAX)
     this.#ending = new AnySignal()
     this.#sequence = lastSequence
@@ -173,20 +173,20 @@ export class StreamWriter<Data = BlockData> {
   }
 
   /**
-   * id of the producer, which the blocks contain: pass it to `Stream.prove` to leave out the data of other producers
+   * id of the producer, which the records contain: pass it to `Stream.prove` to leave out the data of other producers
    */
   get producer (): Uint8Array {
     return producerIdOf(this.#partitions.context.connector.peerId, this.#producerOf(this.#partitions.count))
   }
 
-  /** sequence of the last accepted block, which may not be written yet */
+  /** sequence of the last accepted record, which may not be written yet */
   get lastSequence (): Sequence {
     return this.#sequence
   }
 
   /**
-   * Sequence up to which all blocks are acknowledged. Pass it as `lastSequence` to a writer of the same name in the
-   * program's next run, which must write the same blocks after it. Partitions may be added in between.
+   * Sequence up to which all records are acknowledged. Pass it as `lastSequence` to a writer of the same name in the
+   * program's next run, which must write the same records after it. Partitions may be added in between.
    */
   get ackedSequence (): Sequence {
     let next = this.#held[0]?.sequence ?? this.#sequence + 1
@@ -213,12 +213,12 @@ export class StreamWriter<Data = BlockData> {
   }
 
   /**
-   * Accepts one block and copies its data. Returns false when the limit of unacknowledged bytes is reached: wait for
+   * Accepts one record and copies its data. Returns false when the limit of unacknowledged bytes is reached: wait for
    * `drained()` before writing more.
    *
    * @throws {InvalidArgumentError} if the data can't be written, or the stream doesn't have the partition
    * @throws {MalformedRecordError} if the data is invalid in a stream of records
-   * @throws {TooLargeError} if the data doesn't fit into a frame of the stream
+   * @throws {TooLargeError} if the data doesn't fit into a batch of the stream
    * @throws {BusyError} if the unacknowledged bytes reach twice that limit, because the caller didn't wait for
    * `drained()`
    */
@@ -228,7 +228,7 @@ export class StreamWriter<Data = BlockData> {
     return this.#bytes < this.#options.inFlightBytes
   }
 
-  /** Writes one block and waits for its acknowledgement. */
+  /** Writes one record and waits for its acknowledgement. */
   async append (data: Data, options?: RouteOptions): Promise<StreamAppendResult> {
     return await this.add(this.#encode(data), ROUTE_OPTIONS.of(options))
   }
@@ -248,7 +248,7 @@ export class StreamWriter<Data = BlockData> {
     return result.promise
   }
 
-  /** Resolves when the writer accepts more blocks. @throws the error that ended the writer; {@link ClosedError} */
+  /** Resolves when the writer accepts more records. @throws the error that ended the writer; {@link ClosedError} */
   async drained (options?: CallOptions): Promise<void> {
     const { signal } = CALL_OPTIONS.drained.of(options)
     signal?.throwIfAborted()
@@ -258,9 +258,9 @@ export class StreamWriter<Data = BlockData> {
   }
 
   /**
-   * Sends all accepted blocks and resolves when they are acknowledged.
+   * Sends all accepted records and resolves when they are acknowledged.
    *
-   * @throws {AckTimeoutError} if frames didn't reach every shard in time; the writer remains usable
+   * @throws {AckTimeoutError} if batches didn't reach every copy in time; the writer remains usable
    * @throws the error that ended the writer
    */
   async flush (options?: FlushOptions): Promise<void> {
@@ -280,10 +280,10 @@ export class StreamWriter<Data = BlockData> {
   }
 
   /**
-   * Flushes and ends the writer. Blocks that aren't acknowledged within the timeout, or when the signal aborts, are
+   * Flushes and ends the writer. Records that aren't acknowledged within the timeout, or when the signal aborts, are
    * given up; they may have been written.
    *
-   * @throws {ClosedError} if blocks were given up; also the errors of `flush`
+   * @throws {ClosedError} if records were given up; also the errors of `flush`
    */
   async close (options?: CloseOptions): Promise<void> {
     const limit = closeLimit(this.#partitions.context.options.clock, options)
@@ -298,7 +298,7 @@ export class StreamWriter<Data = BlockData> {
         lane!.writer.close({ signal: limit.signal }).catch(() => {/* `onFailure` gets the error */})
       } else if (this.ackedSequence < this.#sequence) {
         this.#stop(
-          new ClosedError('closed before all blocks were acknowledged: they may have been written', {
+          new ClosedError('closed before all records were acknowledged: they may have been written', {
             cause: limit.signal.reason
           })
         )
@@ -326,7 +326,7 @@ export class StreamWriter<Data = BlockData> {
     })
   }
 
-  /** Gives up all unacknowledged blocks immediately. */
+  /** Gives up all unacknowledged records immediately. */
   abort (reason: Error = new ClosedError('the writer is closed', { retryable: false })): void {
     this.#stop(reason)
     this.#isReported = true
@@ -337,10 +337,10 @@ export class StreamWriter<Data = BlockData> {
   }
 
   /**
-   * Writes an iterable of blocks, or of lists of blocks, at the pace that the stream accepts, and flushes. Use it as
+   * Writes an iterable of records, or of lists of records, at the pace that the stream accepts, and flushes. Use it as
    * the last stage of a pipe.
    */
-  readonly sink = async (source: BlockSource<Data>): Promise<void> => {
+  readonly sink = async (source: RecordSource<Data>): Promise<void> => {
     try {
       await sinkInto(this, source, this.#ending.signal, this.#partitions.context.options.clock)
     } catch (err) {
@@ -388,13 +388,13 @@ export class StreamWriter<Data = BlockData> {
   #take (plain: Uint8Array, wishes: Wishes | undefined): void {
     const data = this.#options.sign === true ? stamped(plain, this.#partitions.context) : plain
     this.#checkOpen()
-    if (data.length > this.#blockBytesMax) {
-      this.#blockBytesMax = blockBytesMaxOf(this.#partitions.first.settings) // The stream's limit may have been raised.
+    if (data.length > this.#recordBytesMax) {
+      this.#recordBytesMax = blockBytesMaxOf(this.#partitions.first.settings) // The stream's limit may have been raised.
     }
-    if (data.length > this.#blockBytesMax) {
-      throw new TooLargeError('A block', data.length, this.#blockBytesMax)
+    if (data.length > this.#recordBytesMax) {
+      throw new TooLargeError('A record', data.length, this.#recordBytesMax)
     }
-    const most = 2 * this.#options.inFlightBytes + this.#blockBytesMax
+    const most = 2 * this.#options.inFlightBytes + this.#recordBytesMax
     if (this.#bytes > most) {
       throw new BusyError(
         `${this.#bytes} bytes are not acknowledged yet, and the maximum is ${most}: wait for drained()`

@@ -2,7 +2,7 @@ import PQueue from 'p-queue'
 import { Backoff } from '../../base/backoff.js'
 import { TimeLimit } from '../../base/deadline.js'
 import {
-  BlockNotFoundError,
+  RecordNotFoundError,
   CatenaryError,
   ClosedError,
   InvalidArgumentError,
@@ -20,7 +20,7 @@ import type { ClientContext } from '../client-context.js'
 import type { Partition } from '../partition.js'
 import type { ExactPosition, Heights, Place } from './position.js'
 import type { Schema, ValueType } from '../schema.js'
-import type { BlockData } from '../write/block-data.js'
+import type { RecordInput } from '../write/record-input.js'
 import type { Bound, PositionOptions } from '../read/read-options.js'
 import type { From } from '../validators.js'
 
@@ -93,12 +93,12 @@ export class Partitions {
   }
 
   /** Checks and converts the data of a typed handle. An untyped handle's data stays as it is. @throws {SchemaError} */
-  untyped (data: unknown): BlockData {
-    return this.type == null ? data as BlockData : untypedDataOf(this.type, data, this.first.settings.content)
+  untyped (data: unknown): RecordInput {
+    return this.type == null ? data as RecordInput : untypedDataOf(this.type, data, this.first.settings.content)
   }
 
   /** Like `untyped`, and adds the headers of the caller's trace to a record. */
-  prepare (given: unknown): BlockData {
+  prepare (given: unknown): RecordInput {
     const { connector: { tracer }, options } = this.context
     const data = this.untyped(given)
     const isTraced = tracer != null && options.traceHeaders && this.first.settings.content === 'records'
@@ -313,7 +313,7 @@ export class Partitions {
     const refusal = (): Error => needsPartition(typeof place === 'number' ? 'a height' : 'a token')
     this.checkPlace(place)
     const height = await heightOf(this.first, place).catch((err: unknown) => {
-      throw this.count > 1 && (err instanceof BlockNotFoundError || err instanceof InvalidArgumentError)
+      throw this.count > 1 && (err instanceof RecordNotFoundError || err instanceof InvalidArgumentError)
         ? refusal()
         : err
     })

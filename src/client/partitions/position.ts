@@ -10,7 +10,7 @@ import type { From } from '../validators.js'
 /**
  * A position in all partitions: `start`, `end`, a time as in `From`, or one height for each partition, as text such as
  * `0:120,1:77`. A partition that the text leaves out is at its start. A single height or a token is a valid position if
- * the stream had one partition when that block was written, even if it has more by now.
+ * the stream had one partition when that record was written, even if it has more by now.
  */
 export type Position = From
 
@@ -21,7 +21,7 @@ export type Position = From
  */
 export type ExactPosition = Height | string
 
-/** The blocks or batches of a read, with its position. */
+/** The records or batches of a read, with its position. */
 export interface Read<T> extends AsyncGenerator<T, void, undefined> {
   /**
    * The position after everything that was yielded: pass it as `from` to resume. It is undefined until the read has

@@ -11,7 +11,7 @@ import type { Partition } from '../partition.js'
 /** An erasure, whose heights belong to one partition. */
 export type StreamErasure = Erasure & { readonly partition: number }
 
-/** The requests to destroy the data of a stream's blocks, and their progress. */
+/** The requests to destroy the data of a stream's records, and their progress. */
 export class StreamErasures {
   readonly #partitions: Partitions
 

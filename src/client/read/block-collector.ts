@@ -1,6 +1,6 @@
 import { QuotaError } from '../../base/errors.js'
 import type { Clock } from '../../base/clock.js'
-import type { StreamBlock } from './block.js'
+import type { StreamRecord } from './stream-record.js'
 
 /** how long a poll that has blocks keeps reading further ones, in ms. Under a quota, reading all could take minutes */
 const COLLECTING_MS_MAX = 3_000
@@ -17,7 +17,7 @@ export interface BlockCollectorOptions {
 
 /** Collects the blocks for a call that returns them all together, and decides when it has enough. */
 export class BlockCollector {
-  readonly blocks: StreamBlock[] = []
+  readonly blocks: StreamRecord[] = []
   readonly #clock: Pick<Clock, 'nowMs'>
   readonly #mayEndEarly: boolean
   #roomBytes: number
@@ -39,7 +39,7 @@ export class BlockCollector {
   }
 
   /** Adds blocks until one doesn't fit. Returns false if the caller should stop reading. */
-  add (blocks: Iterable<StreamBlock>): boolean {
+  add (blocks: Iterable<StreamRecord>): boolean {
     for (const block of blocks) {
       const { length } = block.data
       if (this.isFull || (length > this.#roomBytes && this.blocks.length > 0)) {

@@ -2,7 +2,7 @@
 
 /** A group of items. */
 interface Batch<T> {
-  blocks(): Iterator<T, void, undefined>
+  records(): Iterator<T, void, undefined>
 }
 
 /** An iterator of batches that may report that it was aborted. */
@@ -69,7 +69,7 @@ export class BlockGenerator<T> implements AsyncGenerator<T, void, undefined> {
 
       const batch = await this.#nextBatch()
       this.#done = batch == null
-      this.#blocks = batch?.blocks()
+      this.#blocks = batch?.records()
     }
 
     return { done: true, value: undefined }

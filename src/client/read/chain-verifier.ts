@@ -24,7 +24,7 @@ import {
 import { BrokenChainError } from '../../base/errors.js'
 import type { Descriptor, Frame, Height, Seal, SegmentId, StreamId, Timestamp } from '../../chain/index.js'
 import type { ReadEvent } from '../../protocols/read/service.js'
-import type { VerifiedBatch } from './block.js'
+import type { VerifiedBatch } from './stream-record.js'
 
 export type SegmentEvent = Extract<ReadEvent, { type: 'segment' }>
 export type FramesEvent = Extract<ReadEvent, { type: 'frames' }>
@@ -257,10 +257,10 @@ export class ChainVerifier {
     const segment = this.#segment
     const descriptor = this.#descriptor
     if (segment == null || descriptor == null) {
-      throw broken('frames came before their segment')
+      throw broken('batches came before their segment')
     }
     if (this.#sealedBy != null) {
-      throw broken('a block comes after the seal')
+      throw broken('a record comes after the seal')
     }
     if (this.#hasProducers && frame.kind !== BlockKind.producers && frame.kind !== BlockKind.seal) {
       throw broken('data comes after the table of producers')
@@ -277,14 +277,14 @@ export class ChainVerifier {
       throw broken(`time ${frame.timestamp} is before that of its segment`)
     }
     if (!verifyReadFrame(frame)) {
-      throw broken('the hashes of the blocks do not match the frame')
+      throw broken('the hashes of the records do not match the batch')
     }
     if (this.#end == null) {
       if (first.height < height || first.height >= frame.end) {
-        throw broken(`height ${first.height} is not in the first frame`)
+        throw broken(`height ${first.height} is not in the first batch`)
       }
       if (first.hash != null && !bytesEqual(frame.hashOf(first.height - height), first.hash)) {
-        throw broken('the block has another hash than its token')
+        throw broken('the record has another hash than its token')
       }
       if (first.time != null && frame.timestamp >= first.time) {
         throw broken(`the read begins at time ${frame.timestamp}, not before the ${first.time} asked for`)
@@ -305,7 +305,7 @@ export class ChainVerifier {
   #acceptSeal (frame: Frame): void {
     const data = frame.data().next().value
     if (frame.count !== 1 || data == null) {
-      throw new BrokenChainError('a seal is not alone in its frame', frame.height)
+      throw new BrokenChainError('a seal is not alone in its batch', frame.height)
     }
 
     const seal = decodeSeal(data)

@@ -1,5 +1,5 @@
 import {
-  BlockNotFoundError,
+  RecordNotFoundError,
   BrokenChainError,
   CorruptSegmentError,
   NotKnownYetError,
@@ -110,14 +110,14 @@ export class CopySelector {
     const final = errors.filter((err): err is Error => err instanceof Error && !isRetryable(err))
     // A `TrimmedError` takes precedence, because it explains why other nodes lack the segment or have a damaged copy.
     const worst = final.find(err => err instanceof TrimmedError) ??
-      final.find(err => err instanceof BrokenChainError) ?? final.find(err => err instanceof BlockNotFoundError) ??
+      final.find(err => err instanceof BrokenChainError) ?? final.find(err => err instanceof RecordNotFoundError) ??
       final[0]
     // The failure is unanimous if every node has a non-retryable error, apart from nodes that don't hold the segment.
     const isUnanimous = final.length === errors.filter(err => !(err instanceof UnknownSegmentError)).length
     // A node that doesn't find the stream may have just started, so the stream only counts as missing if all nodes say
     // so. For a missing block, one node's answer is enough, because a node only reports that if it is certain.
     const isNowhere = worst instanceof StreamNotFoundError && errors.every(err => err instanceof StreamNotFoundError)
-    const isMissing = (worst instanceof BlockNotFoundError || worst instanceof TrimmedError || isNowhere) &&
+    const isMissing = (worst instanceof RecordNotFoundError || worst instanceof TrimmedError || isNowhere) &&
       this.#rounds >= NOT_FOUND_ROUNDS
     const isCertain = isUnanimous && !(worst instanceof StreamNotFoundError)
     // If the selected error (`worst`) concerns only one node's copy, the stream is reported as unavailable instead,

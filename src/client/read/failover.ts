@@ -1,5 +1,5 @@
 import {
-  BlockNotFoundError,
+  RecordNotFoundError,
   NotKnownYetError,
   NotMasterError,
   StreamLockedError,
@@ -222,13 +222,13 @@ export class Failover {
     }
   }
 
-  /** @throws {BlockNotFoundError} if all nodes report that the segment of a token doesn't exist */
+  /** @throws {RecordNotFoundError} if all nodes report that the segment of a token doesn't exist */
   async #demandSegment ({ segment, isOfToken }: WantedSegment): Promise<void> {
     if (
       isOfToken && segment != null && this.#copies.isUnknownToAll &&
       await this.#context.metadata.isNowhere(segment, this.#signal)
     ) {
-      throw new BlockNotFoundError('the token given')
+      throw new RecordNotFoundError('the token given')
     }
   }
 }

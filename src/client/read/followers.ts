@@ -8,7 +8,7 @@
 import { AnySignal, onAbort } from '../../base/abort.js'
 import { BlockKind, bytesEqual } from '../../chain/index.js'
 import { Reader } from './reader.js'
-import type { VerifiedBatch } from './block.js'
+import type { VerifiedBatch } from './stream-record.js'
 import type { ReaderContext, ReadPlan } from './read-plan.js'
 
 /**

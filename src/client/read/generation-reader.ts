@@ -25,7 +25,7 @@ import type {
   Height,
   Timestamp
 } from '../../chain/index.js'
-import type { VerifiedBatch } from './block.js'
+import type { VerifiedBatch } from './stream-record.js'
 import type { ReaderContext } from './read-plan.js'
 
 /** The verified frames of one part of a generation, as they are stored in the companion. */
@@ -150,7 +150,7 @@ export class GenerationReader {
     const { manifestHeight: height, manifestHash } = this.compacted
     if (this.#manifest == null) {
       for await (const batch of await this.#read(height, height + 1, signal)) {
-        const [block] = batch.blocks()
+        const [block] = batch.records()
         if (block != null && bytesEqual(block.hash, manifestHash)) {
           this.#manifest = decodeCompanionBlock(block.data, height).manifest
         }

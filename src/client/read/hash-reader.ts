@@ -124,7 +124,7 @@ class HashRead {
         const before = this.#end
         this.#end = readUint64(view, next)
         if (Number.isNaN(this.#end) || this.#end <= before) {
-          throw new ProtocolError(`the hashes of frames don't ascend after height ${before}`)
+          throw new ProtocolError(`the hashes of batches don't ascend after height ${before}`)
         }
         next += FRAME_HASH_BYTES
       }

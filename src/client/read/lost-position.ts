@@ -1,5 +1,5 @@
 /** Finds out whether a read fails because a recovery has cut off its position. */
-import { BlockNotFoundError, BrokenChainError, LostBlocksError, UnknownSegmentError } from '../../base/errors.js'
+import { RecordNotFoundError, BrokenChainError, LostRecordsError, UnknownSegmentError } from '../../base/errors.js'
 import { hashToId, recoveryAround, recoveryThatLost } from '../../chain/index.js'
 import type { Recovery, SegmentId } from '../../chain/index.js'
 import type { ReadFrom } from '../../protocols/read/service.js'
@@ -20,7 +20,7 @@ export interface FailedRead {
  * This requires that the read hasn't seen a record that the recovery has cut off. Returns undefined if no recovery
  * explains the errors.
  *
- * @throws {LostBlocksError} if the read has seen lost records, or its token is lost
+ * @throws {LostRecordsError} if the read has seen lost records, or its token is lost
  */
 export async function recoveryToSkip (
   context: ReaderContext,
@@ -30,7 +30,7 @@ export async function recoveryToSkip (
   const has = (type: abstract new(...args: never[]) => Error): boolean => errors.some(err => err instanceof type)
   const { end, lastData } = verifier
   const isPlaced = end != null || from.type === 'height' || from.type === 'block'
-  if (!isPlaced || ![BlockNotFoundError, BrokenChainError, UnknownSegmentError].some(has)) {
+  if (!isPlaced || ![RecordNotFoundError, BrokenChainError, UnknownSegmentError].some(has)) {
     return undefined
   }
   const unknown = (): undefined => {
@@ -44,12 +44,12 @@ export async function recoveryToSkip (
 
   let lost
   if (end == null && from.type === 'block' && segment != null) {
-    lost = await recoveryOfToken(context, recoveries, segment, has(BlockNotFoundError), signal).catch(unknown)
+    lost = await recoveryOfToken(context, recoveries, segment, has(RecordNotFoundError), signal).catch(unknown)
   } else if (end != null && lastData != null) {
     lost = recoveryThatLost(recoveries, lastData)
   }
   if (lost != null) {
-    throw new LostBlocksError(lost.stream, lost.id, lost.cut, lost.resumeAt)
+    throw new LostRecordsError(lost.stream, lost.id, lost.cut, lost.resumeAt)
   }
   if (end == null) {
     if (from.type !== 'height') {

@@ -1,4 +1,4 @@
-import { BlockNotFoundError, TooLargeError } from '../../base/errors.js'
+import { RecordNotFoundError, TooLargeError } from '../../base/errors.js'
 import { BlockKind, bytesEqual, concat, encodeProofBlock, parseToken } from '../../chain/index.js'
 import type { Frame, Height, Proof } from '../../chain/index.js'
 
@@ -21,7 +21,7 @@ export interface ProofRange {
 /**
  * Encodes the blocks of a range for a proof. Returns undefined if the verified frames have no block of that range.
  *
- * @throws {BlockNotFoundError} {@link TooLargeError}
+ * @throws {RecordNotFoundError} {@link TooLargeError}
  */
 export async function proofBlocksOf (
   batches: AsyncIterable<{ readonly frames: readonly Frame[] }>,
@@ -38,7 +38,7 @@ export async function proofBlocksOf (
         const { height, index } = cursor
         if (height === from && token != null && !bytesEqual(frame.hashOf(index), parseToken(token).block)) {
           // A node has acknowledged the token's block at this height, but the stream has another block there.
-          throw new BlockNotFoundError(token)
+          throw new RecordNotFoundError(token)
         }
         if (height >= from && height < until) {
           prevHash ??= Uint8Array.from(frame.hashBefore(index))
@@ -49,7 +49,7 @@ export async function proofBlocksOf (
       }
     }
     if (bytes > BLOCKS_BYTES_MAX) {
-      throw new TooLargeError('A proof of these blocks', bytes, BLOCKS_BYTES_MAX)
+      throw new TooLargeError('A proof of these records', bytes, BLOCKS_BYTES_MAX)
     }
   }
 

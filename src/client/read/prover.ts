@@ -13,7 +13,7 @@ import {
 } from '../../chain/index.js'
 import { signatureMajority } from '../../chain/seals/signature-majority.js'
 import {
-  BlockNotFoundError,
+  RecordNotFoundError,
   InvalidCertificateError,
   InvalidProofError,
   NotAllowedError,
@@ -74,7 +74,7 @@ export class Prover {
    *
    * @throws {InvalidCertificateError} and other errors of `verifyProof`, if the given receipt is invalid, or if all
    * nodes return invalid receipts
-   * @throws {BlockNotFoundError} if the first block doesn't exist, or has another token
+   * @throws {RecordNotFoundError} if the first block doesn't exist, or has another token
    * @throws {NotAllowedError} without the permission to read
    * @throws {TooLargeError} if the blocks have too much data for one proof
    * @throws {StreamUnavailableError} if no node has the required data
@@ -160,7 +160,7 @@ export class Prover {
       const confirm = async (peer: PeerAddresses, signal: AbortSignal): Promise<Uint8Array> => {
         const { signature } = await connector.confirmPartition(peer, stream, signal)
         if (!await proven.verify(peerId, partitionClaimBytes(stream, incarnation), signature)) {
-          throw new InvalidCertificateError(`${peerId} hasn't signed as a shard of ${newest.segment}`)
+          throw new InvalidCertificateError(`${peerId} hasn't signed for a copy of ${newest.segment}`)
         }
         return signature
       }
@@ -206,7 +206,7 @@ export class Prover {
    * Resolves if a block is on the disks of a majority of its segment's shards, so that no other block can take its
    * height. Returns its segment.
    *
-   * @throws {BlockNotFoundError} {@link TrimmedError} {@link StreamUnavailableError}
+   * @throws {RecordNotFoundError} {@link TrimmedError} {@link StreamUnavailableError}
    */
   async certify (height: Height, signal: AbortSignal): Promise<DescribedSegment> {
     return await this.#context.router.repeat(signal, async signal => {
@@ -223,7 +223,7 @@ export class Prover {
    * Returns the segment that contains the block at the height `block`, which by default is `height`.
    *
    * @throws {TrimmedError} if `height` was trimmed
-   * @throws {BlockNotFoundError} if a recovery has skipped the block's height
+   * @throws {RecordNotFoundError} if a recovery has skipped the block's height
    * @throws {StreamUnavailableError} if no node proves the segment
    */
   async #segmentAt (height: Height, signal: AbortSignal, block = height, maxAgeMs = 0): Promise<FoundSegment> {
@@ -241,7 +241,7 @@ export class Prover {
         recovery.segment === segment.segment
       )
     if (recovered != null && block >= recovered.recovery.end) {
-      throw new BlockNotFoundError(`height ${block}, which recovery ${recovered.recovery.id} has skipped`)
+      throw new RecordNotFoundError(`height ${block}, which recovery ${recovered.recovery.id} has skipped`)
     }
 
     return { segment, end: recovered?.recovery.end ?? end, recovered }
@@ -280,11 +280,11 @@ export class Prover {
         const certified = await connector.certify(peer, { stream, segment, height }, signal)
         const { receipt } = certified
         if (receipt.stream !== stream || receipt.segment !== segment || receipt.end <= height) {
-          throw new InvalidCertificateError(`it doesn't cover the block at height ${height}`)
+          throw new InvalidCertificateError(`it doesn't cover the record at height ${height}`)
         }
         const isRecoveryNeeded = recovered != null && endOfShardsReceipt(found, height) == null
         if (receipt.recovered === true && !(isRecoveryNeeded && recoveryIdOf(receipt) === recovered.recovery.id)) {
-          throw new InvalidCertificateError(`the block at height ${height} doesn't rest on this recovery`)
+          throw new InvalidCertificateError(`the record at height ${height} doesn't rest on this recovery`)
         }
         await verifyCertificate(receipt, described.descriptor, proven.verify)
         return certified
@@ -304,7 +304,7 @@ export class Prover {
     const errors = [...failures.values()]
     // "Not found" is only believed for the newest segment. In an earlier segment, the seal proves that the block
     // exists.
-    const notFound = end === Infinity ? errors.find(err => err instanceof BlockNotFoundError) : undefined
+    const notFound = end === Infinity ? errors.find(err => err instanceof RecordNotFoundError) : undefined
     const refusals = errors.filter(err => err instanceof NotAllowedError)
     throw notFound ?? (refusals.length >= majority(shards.length) ? refusals[0] : undefined) ??
       (errors.every(isInvalidData) ? errors[0] : undefined) ?? metadata.unavailable(stream, failures, errors[0])

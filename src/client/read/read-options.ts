@@ -7,8 +7,8 @@ import { whereOption } from '../selection.js'
 import type { Where } from '../selection.js'
 import type { OptionTable } from '../../base/options.js'
 import type { Height, Receipt } from '../../chain/index.js'
-import type { ListAppendResult } from '../write/acked-frame.js'
-import type { RecordData } from '../write/block-data.js'
+import type { ListAppendResult } from '../write/acked-batch.js'
+import type { RecordData } from '../write/record-input.js'
 import type { From, Trust } from '../validators.js'
 import type { AuthorOptions, AuthorsOption } from '../authors/author-options.js'
 
@@ -27,32 +27,32 @@ interface TrustOption {
 
 export interface ReadOptions extends TrustOption, AuthorOptions {
   /**
-   * The position of the first block. The read fails with a `TrimmedError` if records from there on are trimmed, and
-   * with a `LostBlocksError` if a recovery has lost records before it.
+   * The position of the first record. The read fails with a `TrimmedError` if records from there on are trimmed, and
+   * with a `LostRecordsError` if a recovery has lost records before it.
    * @default 'start'
    */
   readonly from?: From | undefined
   /**
-   * Use this instead of `from` to resume a reader: the token of the last block that was read. The read verifies that
-   * the next blocks follow that block.
+   * Use this instead of `from` to resume a reader: the token of the last record that was read. The read verifies that
+   * the next records follow that record.
    */
   readonly after?: string | undefined
   /**
-   * Use this instead of `from` to read this number of blocks before `until`, or before the current end. With several
-   * partitions, these are the newest blocks of the whole stream by their times. To find them, the client reads that
-   * many blocks from each partition.
+   * Use this instead of `from` to read this number of records before `until`, or before the current end. With several
+   * partitions, these are the newest records of the whole stream by their times. To find them, the client reads that
+   * many records from each partition.
    */
   readonly last?: number
   /** The position to stop before. It fails as `from` does. @default the end */
   readonly until?: From
-  /** wait at the end for more blocks until the signal aborts or the stream is locked @default false */
+  /** wait at the end for more records until the signal aborts or the stream is locked @default false */
   readonly follow?: boolean | undefined
-  /** maximum number of blocks; 0: unlimited @default 0 */
+  /** maximum number of records; 0: unlimited @default 0 */
   readonly limit?: number
   /**
    * With `true`, the read includes everything that was acknowledged before the call, or fails. With `false`, it returns
-   * the blocks that the contacted node has.
-   * @default like `true`, but while the stream has no master, the read returns the available blocks
+   * the records that the contacted node has.
+   * @default like `true`, but while the stream has no master, the read returns the available records
    */
   readonly fresh?: boolean | undefined
   /**
@@ -63,7 +63,7 @@ export interface ReadOptions extends TrustOption, AuthorOptions {
    * @default 0, or the current horizon for a read that doesn't resume
    */
   readonly horizon?: Height | undefined
-  /** peer id of the node to try first @default a random shard of the segment */
+  /** peer id of the node to try first @default a random copy of the segment */
   readonly node?: string | undefined
   readonly signal?: AbortSignal | undefined
 }
@@ -75,13 +75,13 @@ export interface StreamOptions extends ReadOptions {
   /**
    * reads only the records with this key, including tombstones. Nodes find them without a scan, so the stream needs
    * `keyIndex`. `last` and `limit` count only these records
-   * @default all blocks
+   * @default all records
    */
   readonly key?: NonNullable<RecordData['key']>
   /**
-   * reads only the records that match, such as `{ headers: { customer: 'c7' } }`. A majority of the shards confirms
+   * reads only the records that match, such as `{ headers: { customer: 'c7' } }`. A majority of the copies confirms
    * that none is missing. `last` and `limit` count only these records. It can't be combined with `key`
-   * @default all blocks
+   * @default all records
    */
   readonly where?: Where
 }
@@ -153,11 +153,11 @@ export function checkOrder (from: Height | undefined, to: Height | undefined, na
 }
 
 export interface PollOptions extends TrustOption, AuthorOptions {
-  /** token of the last block that was read @default the stream's start */
+  /** token of the last record that was read @default the stream's start */
   readonly after?: string | undefined
-  /** maximum number of blocks @default 1000 */
+  /** maximum number of records @default 1000 */
   readonly limit?: number | undefined
-  /** maximum number of bytes of the blocks' data. The first block is returned even if it is larger @default 32 MiB */
+  /** maximum number of bytes of the records' data. The first record is returned even if it is larger @default 32 MiB */
   readonly limitBytes?: number | undefined
   /** include everything acknowledged before the call, by asking the master @default false */
   readonly fresh?: boolean | undefined
@@ -180,7 +180,7 @@ const POLL_TABLE = {
 export const POLL_OPTIONS = new Options('poll', POLL_TABLE)
 
 export interface LongPollOptions extends PollOptions {
-  /** how long to wait for a block, in ms @default 30000 */
+  /** how long to wait for a record, in ms @default 30000 */
   readonly waitMs?: number | undefined
 }
 
@@ -192,23 +192,23 @@ export const LONG_POLL_OPTIONS = new Options(
   } satisfies OptionTable<LongPollOptions>
 )
 
-export interface FetchBlockOptions extends TrustOption, AuthorsOption {
+export interface FetchRecordOptions extends TrustOption, AuthorsOption {
   readonly signal?: AbortSignal | undefined
 }
 
 export const FETCH_BLOCK_OPTIONS = new Options(
   'fetch',
-  { authors, trust, signal: abortSignal } satisfies OptionTable<FetchBlockOptions>
+  { authors, trust, signal: abortSignal } satisfies OptionTable<FetchRecordOptions>
 )
 
 export interface FetchBatchOptions extends TrustOption, AuthorOptions {
-  /** token of the first block */
+  /** token of the first record */
   readonly from: string
-  /** token of the last block @default the current last block */
+  /** token of the last record @default the current last record */
   readonly to?: string
-  /** maximum number of blocks @default 1000 */
+  /** maximum number of records @default 1000 */
   readonly limit?: number | undefined
-  /** maximum number of bytes of the blocks' data. The first block is returned even if it is larger @default 32 MiB */
+  /** maximum number of bytes of the records' data. The first record is returned even if it is larger @default 32 MiB */
   readonly limitBytes?: number | undefined
   readonly signal?: AbortSignal | undefined
 }
@@ -281,7 +281,7 @@ export interface VerifyOptions {
   /** @default 'start' */
   readonly from?: From | undefined
   /**
-   * height to stop before, or token of the last block to verify @default the end, as confirmed by the master if there
+   * height to stop before, or token of the last record to verify @default the end, as confirmed by the master if there
    * is one
    */
   readonly to?: Height | string
@@ -305,17 +305,17 @@ export const VERIFY_OPTIONS = new Options(
 /** The fields of an append's result, all optional, so that such a result can be passed to `prove`. */
 type OfAppended = Partial<Omit<ListAppendResult, 'partition'>>
 
-/** The blocks to prove: the result of an append with `proof: true`, or a range of heights. */
+/** The records to prove: the result of an append with `proof: true`, or a range of heights. */
 export interface ProveOptions extends OfAppended {
-  /** height of the first block */
+  /** height of the first record */
   readonly height: Height
   /**
-   * The number of blocks to prove, including control blocks such as seals. A proof ends at the end of a segment at the
-   * latest. To prove the remaining blocks, request another proof from the height `to` of the returned proof.
+   * The number of records to prove, including control records such as seals. A proof ends at the end of a segment at
+   * the latest. To prove the remaining records, request another proof from the height `to` of the returned proof.
    * @default 1, or for the result of appending a list, the number of its `tokens`
    */
   readonly count?: number | undefined
-  /** include only the data of blocks with this producer id in the proof @default all */
+  /** include only the data of records with this producer id in the proof @default all */
   readonly producer?: Uint8Array
   /**
    * To prove only the stream's hash at the end of a receipt, pass the receipt here, its end as `height`, and a `count`
@@ -330,9 +330,9 @@ export const PROVE_OPTIONS = new Options(
   {
     height: height.needed,
     count: whole(0),
-    tokens: listOf(token).notUndefined('prove one block'),
+    tokens: listOf(token).notUndefined('prove one record'),
     producer: objectWith<Uint8Array>('16 bytes', 'byteLength').notUndefined('include the data of all producers'),
-    token: token.notUndefined('prove whichever block has this height'),
+    token: token.notUndefined('prove whichever record has this height'),
     // The next three fields are accepted because an append's result has them. They aren't compared with the
     // block, because the token already identifies it.
     timestamp: whole(0),

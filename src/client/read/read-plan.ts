@@ -2,7 +2,7 @@ import type { Height, SegmentId, Shard, StreamId } from '../../chain/index.js'
 import type { ReadFrom } from '../../protocols/read/service.js'
 import type { ClientContext } from '../client-context.js'
 import type { Trust } from '../validators.js'
-import type { VerifiedBatch } from './block.js'
+import type { VerifiedBatch } from './stream-record.js'
 
 export interface ReaderContext extends Omit<ClientContext, 'calls'> {
   readonly stream: StreamId

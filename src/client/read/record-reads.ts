@@ -3,14 +3,14 @@
  * Below the horizon, the stream's own segments are deleted, and the reads return the records that have survived, from
  * the current generation (see `generation-reader.ts`).
  */
-import { BlockNotFoundError, BusyError, CompactedError, MissedDeletesError, TrimmedError } from '../../base/errors.js'
+import { RecordNotFoundError, BusyError, CompactedError, MissedDeletesError, TrimmedError } from '../../base/errors.js'
 import { lruCache } from '../../base/lru-cache.js'
 import { bytesEqual, firstKeptBy, namedBySeal, parseToken, recoveryAround } from '../../chain/index.js'
 import { GenerationReader } from './generation-reader.js'
 import { timestampOf } from './place.js'
 import { ANY_HORIZON, StreamReads } from './stream-reads.js'
 import { SurvivorBatch } from './survivor-batch.js'
-import { StreamBlock } from './block.js'
+import { StreamRecord } from './stream-record.js'
 import { BlockCollector } from './block-collector.js'
 import { countSurvivors } from './verify.js'
 import type { Run } from '../../chain/heights.js'
@@ -86,7 +86,7 @@ export class RecordReads extends StreamReads {
         }
         known = undefined
       } catch (err) {
-        if (!(err instanceof TrimmedError || (err instanceof BlockNotFoundError && isToken(at)))) {
+        if (!(err instanceof TrimmedError || (err instanceof RecordNotFoundError && isToken(at)))) {
           throw err
         }
         const { generation, start } = await this.#after(err, signal)
@@ -135,11 +135,11 @@ export class RecordReads extends StreamReads {
     }
   }
 
-  override async collectAfter (plan: PollPlan, signal: AbortSignal): Promise<StreamBlock[]> {
+  override async collectAfter (plan: PollPlan, signal: AbortSignal): Promise<StreamRecord[]> {
     try {
       return await super.collectAfter(plan, signal, this.#context.kept?.height ?? 0)
     } catch (err) {
-      if (!(err instanceof TrimmedError || (err instanceof BlockNotFoundError && plan.after != null))) {
+      if (!(err instanceof TrimmedError || (err instanceof RecordNotFoundError && plan.after != null))) {
         throw err
       }
     }
@@ -150,7 +150,7 @@ export class RecordReads extends StreamReads {
     try {
       for await (const batch of this.batches({ ...plan, follow: false }, signal)) {
         to = batch.to
-        if (!collector.add(batch.blocks())) {
+        if (!collector.add(batch.records())) {
           break
         }
       }
@@ -178,7 +178,7 @@ export class RecordReads extends StreamReads {
 
       return position === 'start' && height > 0 ? (await this.generation(signal))?.compacted.start ?? height : height
     } catch (err) {
-      if (!(err instanceof TrimmedError || (err instanceof BlockNotFoundError && isToken(position)))) {
+      if (!(err instanceof TrimmedError || (err instanceof RecordNotFoundError && isToken(position)))) {
         throw err
       }
       const { generation, start } = await this.#after(err, signal)
@@ -205,15 +205,15 @@ export class RecordReads extends StreamReads {
   }
 
   /** @throws {CompactedError} if a compaction has removed the block */
-  override async blockAt (token: string, signal: AbortSignal): Promise<StreamBlock | undefined> {
+  override async blockAt (token: string, signal: AbortSignal): Promise<StreamRecord | undefined> {
     return await super.blockAt(token, signal).catch(async (err: unknown) => {
-      if (!(err instanceof TrimmedError || err instanceof BlockNotFoundError)) {
+      if (!(err instanceof TrimmedError || err instanceof RecordNotFoundError)) {
         throw err
       }
       await this.#after(err, signal)
       const survivor = await this.#survivorOf(token, err, signal)
 
-      return StreamBlock.of(survivor, this.#context.proven.lastKnown(this.#context.stream)?.descriptorBytes)
+      return StreamRecord.of(survivor, this.#context.proven.lastKnown(this.#context.stream)?.descriptorBytes)
     })
   }
 

@@ -2,9 +2,9 @@
  * Checks the heights at which a user's read begins and ends. Such a height usually is the position of an earlier read.
  * The check needs no request unless the read meets a recovery's gap, or its range ends between two segments.
  */
-import { LostBlocksError, TrimmedError } from '../../base/errors.js'
+import { LostRecordsError, TrimmedError } from '../../base/errors.js'
 import { BlockKind, decodeSealFrame, recoveryAround } from '../../chain/index.js'
-import { VerifiedBatch } from './block.js'
+import { VerifiedBatch } from './stream-record.js'
 import type { Height, Recovery } from '../../chain/index.js'
 import type { ReaderContext } from './read-plan.js'
 import type { ReadBatch } from './survivor-batch.js'
@@ -36,10 +36,10 @@ export function positionAfter (batch: ReadBatch): Height {
 }
 
 /** Returns the error for a position after records that one of these recoveries has lost; undefined if none has. */
-export function lossBefore (recoveries: readonly Recovery[], position: Height): LostBlocksError | undefined {
+export function lossBefore (recoveries: readonly Recovery[], position: Height): LostRecordsError | undefined {
   const lost = recoveryAround(recoveries, position)
 
-  return lost && new LostBlocksError(lost.stream, lost.id, lost.cut, lost.resumeAt)
+  return lost && new LostRecordsError(lost.stream, lost.id, lost.cut, lost.resumeAt)
 }
 
 /**
@@ -52,11 +52,11 @@ export async function findLoss (
   position: Height,
   end: Height,
   signal?: AbortSignal
-): Promise<LostBlocksError | undefined> {
+): Promise<LostRecordsError | undefined> {
   return end - position < WITHOUT_GAP_BLOCKS ? undefined : lossBefore(await partition.recoveries({ signal }), position)
 }
 
-/** @throws {LostBlocksError} the result of `findLoss` */
+/** @throws {LostRecordsError} the result of `findLoss` */
 export async function checkNotLost (...args: Parameters<typeof findLoss>): Promise<void> {
   const loss = await findLoss(...args)
   if (loss != null) {
@@ -67,7 +67,7 @@ export async function checkNotLost (...args: Parameters<typeof findLoss>): Promi
 /**
  * Yields the batches of a read, and fails where `heightOf` would fail for its heights.
  *
- * @throws {LostBlocksError} before the first batch, if `from` is lost. After the last batch, if `until` is lost
+ * @throws {LostRecordsError} before the first batch, if `from` is lost. After the last batch, if `until` is lost
  * @throws {TrimmedError} if `until` is trimmed
  */
 export async function* withCheckedHeights (

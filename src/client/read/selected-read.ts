@@ -15,7 +15,7 @@ import type { AuthoredPartition, PartitionAuthors } from '../authors/partition-a
 import type { Calls } from '../calls.js'
 import type { ExactPosition, Heights, Place, Read } from '../partitions/position.js'
 import type { Schema } from '../schema.js'
-import type { StreamBlock } from './block.js'
+import type { StreamRecord } from './stream-record.js'
 import type { KeyedSource, SelectedBatch } from './key-read.js'
 import type { StreamOptions } from './read-options.js'
 
@@ -47,7 +47,7 @@ export function readSelected<V> (
   all: readonly SelectablePartition[],
   given: StreamOptions | undefined,
   schema?: Schema
-): Read<StreamBlock<V>> {
+): Read<StreamRecord<V>> {
   const options = SELECTED_OPTIONS.of(given)
   const { key, where, from, until } = options
   if (key != null && where != null) {
@@ -90,10 +90,10 @@ function checkForSeveral ({ from, until, after, last }: SelectedOptions): void {
 }
 
 interface SelectedItems<V> {
-  blocks(): Iterator<StreamBlock<V>, void, undefined>
+  records(): Iterator<StreamRecord<V>, void, undefined>
 }
 
-class SelectedBlocks<V> extends BlockGenerator<StreamBlock<V>> {
+class SelectedBlocks<V> extends BlockGenerator<StreamRecord<V>> {
   readonly #reader: SelectedReader<V>
 
   constructor (reader: SelectedReader<V>) {
@@ -173,7 +173,7 @@ class SelectedReader<V> {
     }
     for await (const batch of batches) {
       this.#horizons[number] ??= batch.horizon
-      yield { blocks: () => this.#take(batch, number) }
+      yield { records: () => this.#take(batch, number) }
       if (this.#left === 0) {
         return
       }
@@ -181,7 +181,7 @@ class SelectedReader<V> {
   }
 
   /** Yields the blocks of a batch, and moves the position as the caller takes them. */
-  *#take ({ blocks, to }: SelectedBatch, partition: number): Generator<StreamBlock<V>, void, undefined> {
+  *#take ({ blocks, to }: SelectedBatch, partition: number): Generator<StreamRecord<V>, void, undefined> {
     for (const block of blocks) {
       if (this.#left === 0) {
         return

@@ -3,7 +3,7 @@
  * answer. For a position that doesn't exist yet, the read begins at the current end and follows the chain, without
  * yielding anything before the position.
  */
-import { BlockNotFoundError, BrokenChainError, BusyError, UnknownSegmentError } from '../../base/errors.js'
+import { RecordNotFoundError, BrokenChainError, BusyError, UnknownSegmentError } from '../../base/errors.js'
 import type { Descriptor, Height } from '../../chain/index.js'
 import type { ReadFrom } from '../../protocols/read/service.js'
 import type { FirstBlock, SegmentEvent } from './chain-verifier.js'
@@ -69,7 +69,7 @@ export class StartPosition {
    * Handles the position at which a node announces that its answer begins. Returns the minimum height to yield. For a
    * read from a time in the future, the first block to yield may be higher still.
    *
-   * @throws {BrokenChainError} {@link BlockNotFoundError} {@link UnknownSegmentError} if that position doesn't match
+   * @throws {BrokenChainError} {@link RecordNotFoundError} {@link UnknownSegmentError} if that position doesn't match
    * the request
    */
   begin ({ segment, height, commitEnd }: SegmentEvent, { number, baseHeight, baseTimestamp }: Descriptor): Height {
@@ -89,7 +89,7 @@ export class StartPosition {
       throw new UnknownSegmentError(`before ${segment}, at time ${asked.time}`)
     }
     if (asked.type === 'end' && this.#wanted.type === 'height' && height > this.#wanted.height) {
-      throw new BlockNotFoundError(`height ${this.#wanted.height}`)
+      throw new RecordNotFoundError(`height ${this.#wanted.height}`)
     }
 
     this.#first = {

@@ -1,8 +1,8 @@
 /** Reads of one stream: frames from any position, the end, and single blocks. */
 import { BlockKind, dataEndOfSeal, firstKeptBy, parseFrame, rangeBelow, startHeightOf } from '../../chain/index.js'
 import { pause } from '../../base/deadline.js'
-import { InvalidArgumentError, LostBlocksError, NotKnownYetError, TrimmedError } from '../../base/errors.js'
-import { VerifiedBatch } from './block.js'
+import { InvalidArgumentError, LostRecordsError, NotKnownYetError, TrimmedError } from '../../base/errors.js'
+import { VerifiedBatch } from './stream-record.js'
 import { BlockCollector } from './block-collector.js'
 import { Followers } from './followers.js'
 import { resolvePlace, resolveTime, timestampOf } from './place.js'
@@ -12,7 +12,7 @@ import { lossBefore } from './resumed-read.js'
 import type { Height, Recovery, Timestamp } from '../../chain/index.js'
 import type { Run } from '../../chain/heights.js'
 import type { From } from '../validators.js'
-import type { StreamBlock } from './block.js'
+import type { StreamRecord } from './stream-record.js'
 import type { ReadBatch } from './survivor-batch.js'
 import type { ReadPosition } from './place.js'
 import type { FRAMES_OPTIONS, LONG_POLL_OPTIONS } from './read-options.js'
@@ -24,9 +24,9 @@ const CONTROL_BLOCKS = 8
 const AHEAD_MS_MAX = 5_000
 
 export interface Tail {
-  /** height after the last block of any kind */
+  /** height after the last record of any kind */
   readonly end: Height
-  /** token of the last data block, even if its data was erased; undefined in a stream without data */
+  /** token of the last record, even if its data was erased; undefined in a stream without data */
   readonly token?: string
   readonly height?: Height
   readonly timestamp?: Timestamp
@@ -104,14 +104,14 @@ export class StreamReads {
     recoveries: readonly Recovery[],
     signal: AbortSignal,
     node?: string
-  ): Promise<StreamBlock | undefined> {
+  ): Promise<StreamRecord | undefined> {
     // The last blocks may be control blocks: look back in growing steps for data.
     for (let count = 1, below = end, kept = 0; below > kept; count *= 8) {
       const { from, to } = rangeBelow(recoveries, below, count)
       const found = await this.#between(
         Math.max(kept, from),
         to,
-        batch => [...batch.blocks()].slice(-1),
+        batch => [...batch.records()].slice(-1),
         signal,
         { giveUpMs: this.#context.options.giveUpMs, node, withErased: true }
       )
@@ -125,23 +125,23 @@ export class StreamReads {
     return undefined
   }
 
-  /** Adds the token of the last remaining block to a `LostBlocksError`. Returns other errors unchanged. */
+  /** Adds the token of the last remaining block to a `LostRecordsError`. Returns other errors unchanged. */
   async #completed (err: unknown, signal = new AbortController().signal): Promise<unknown> {
-    if (!(err instanceof LostBlocksError) || err.token != null) {
+    if (!(err instanceof LostRecordsError) || err.token != null) {
       return err
     }
     const last = await this.#context.proven.recoveries(this.#context, signal)
       .then(async recoveries => await this.#lastBelow(err.cut, recoveries, signal))
       .catch(() => undefined) // Without the token, the caller can still continue from the heights in the error.
 
-    return new LostBlocksError(err.stream, err.recovery, err.cut, err.resumeAt, last?.token)
+    return new LostRecordsError(err.stream, err.recovery, err.cut, err.resumeAt, last?.token)
   }
 
   /**
    * Returns the height of a position. All reads get their heights from here.
    *
    * @param fresh - how current the end must be: see `wanted` in `ReadConsistencyOptions`
-   * @throws {TrimmedError} {@link LostBlocksError} {@link BlockNotFoundError} {@link InvalidArgumentError}
+   * @throws {TrimmedError} {@link LostRecordsError} {@link RecordNotFoundError} {@link InvalidArgumentError}
    */
   async heightOf (position: From, fresh: ReadPlan['fresh'], signal: AbortSignal): Promise<Height> {
     try {
@@ -196,7 +196,7 @@ export class StreamReads {
     return await this.heightAt(time, fresh, signal)
   }
 
-  /** @throws {TrimmedError} {@link LostBlocksError} if the seals show that a reader at this height misses records */
+  /** @throws {TrimmedError} {@link LostRecordsError} if the seals show that a reader at this height misses records */
   async #checkHeight (height: Height, signal: AbortSignal): Promise<void> {
     const { proven, router, stream } = this.#context
     const { newest, recoveries } = await router.repeat(signal, async signal => {
@@ -234,7 +234,7 @@ export class StreamReads {
   }
 
   /** Returns the block at a token's position, even if it is erased; undefined if there is none yet. */
-  async blockAt (token: string, signal: AbortSignal): Promise<StreamBlock | undefined> {
+  async blockAt (token: string, signal: AbortSignal): Promise<StreamRecord | undefined> {
     const place = await resolvePlace(this.#context.metadata, this.#context.stream, token, signal)
     const [block] = await this.collect({
       ...place,
@@ -257,7 +257,7 @@ export class StreamReads {
     { after, limit, limitBytes, fresh, waitMs }: PollPlan,
     signal: AbortSignal,
     start: From = 'start'
-  ): Promise<StreamBlock[]> {
+  ): Promise<StreamRecord[]> {
     const { metadata, stream, options: { clock, giveUpMs } } = this.#context
     const untilMs = clock.nowMs() + waitMs
     const place = await resolvePlace(metadata, stream, after ?? start, signal)
@@ -480,12 +480,12 @@ export class StreamReads {
    * Collects the data blocks that a plan selects, until the collector has enough. If the plan waits for new blocks,
    * this returns as soon as it has some blocks and has reached the tail.
    */
-  async collect (plan: ReadPlan, collector = new BlockCollector(this.#context.options.clock)): Promise<StreamBlock[]> {
+  async collect (plan: ReadPlan, collector = new BlockCollector(this.#context.options.clock)): Promise<StreamRecord[]> {
     const { blocks } = collector
     const reader = new Reader(this.#context, { ...plan, endsWith: err => collector.endsWith(err) })
     try {
       for await (const batch of reader.batches()) {
-        if (!collector.add(batch.blocks())) {
+        if (!collector.add(batch.records())) {
           break
         }
         if (plan.waitMs > 0 && blocks.length > 0 && batch.to >= batch.commitEnd) {

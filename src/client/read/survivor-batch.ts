@@ -1,6 +1,6 @@
-import { settingsOf, StreamBlock } from './block.js'
+import { settingsOf, StreamRecord } from './stream-record.js'
 import type { Frame, Height, SegmentId, Survivor } from '../../chain/index.js'
-import type { VerifiedBatch } from './block.js'
+import type { VerifiedBatch } from './stream-record.js'
 import type { Schema } from '../schema.js'
 
 /** A batch of a stream that may be compacted. */
@@ -63,12 +63,15 @@ export class SurvivorBatch<V = unknown> {
     return this.survivors.length
   }
 
-  /** a frame for each survivor. They don't form a chain, and building them is several times slower than `blocks()` */
+  /**
+   * a frame for each survivor. They don't form a chain, and building them is several times slower than `records()`
+   * @internal
+   */
   get frames (): readonly Frame[] {
     return this.#frames ??= this.survivors.map(survivor => survivor.toFrame())
   }
 
-  /** Returns the part of the batch with its first `count` blocks, at least one. */
+  /** Returns the part of the batch with its first `count` records, at least one. */
   first (count: number): SurvivorBatch<V> {
     const { segment, survivors, from } = this
 
@@ -89,14 +92,14 @@ export class SurvivorBatch<V = unknown> {
     return new SurvivorBatch(this.#origin, this.segment, survivors, from, to)
   }
 
-  /** Yields the blocks in order. */
-  blocks (): SurvivorBlocks<V> {
-    return new SurvivorBlocks(this, this.#origin.schema)
+  /** Yields the records in order. */
+  records (): SurvivorRecords<V> {
+    return new SurvivorRecords(this, this.#origin.schema)
   }
 }
 
 /** The blocks of a batch of survivors. */
-export class SurvivorBlocks<V = unknown> implements IterableIterator<StreamBlock<V>, undefined> {
+export class SurvivorRecords<V = unknown> implements IterableIterator<StreamRecord<V>, undefined> {
   /** the height after the last block that was returned */
   height: Height
   private readonly batch: SurvivorBatch
@@ -109,7 +112,7 @@ export class SurvivorBlocks<V = unknown> implements IterableIterator<StreamBlock
     this.descriptorBytes = batch.descriptorBytes
   }
 
-  next (): IteratorResult<StreamBlock<V>, undefined> {
+  next (): IteratorResult<StreamRecord<V>, undefined> {
     const survivor = this.batch.survivors[this.index++]
     if (survivor == null) {
       this.height = this.batch.to
@@ -119,7 +122,7 @@ export class SurvivorBlocks<V = unknown> implements IterableIterator<StreamBlock
 
     return {
       done: false,
-      value: StreamBlock.of(survivor, this.descriptorBytes, this.batch.segment).withSchema(this.schema)
+      value: StreamRecord.of(survivor, this.descriptorBytes, this.batch.segment).withSchema(this.schema)
     }
   }
 

@@ -13,9 +13,9 @@ const LENGTH_BYTES = 4
 const size = whole(0).needed
 
 export interface CutOptions {
-  /** number of blocks to leave out at the beginning, whatever their length @default 0 */
+  /** number of records to leave out at the beginning, whatever their length @default 0 */
   readonly skip?: number | undefined
-  /** called once with the number of blocks left out: fewer than `skip` if the input is shorter */
+  /** called once with the number of records left out: fewer than `skip` if the input is shorter */
   readonly onSkipped?: ((count: number) => void) | undefined
 }
 

@@ -1,6 +1,6 @@
 import { BlockKind, bytesEqual, parseToken, survivorProducerOf } from '../../chain/index.js'
-import { BlockNotFoundError, NotKnownYetError } from '../../base/errors.js'
-import { dataBlocksIn } from './block.js'
+import { RecordNotFoundError, NotKnownYetError } from '../../base/errors.js'
+import { dataBlocksIn } from './stream-record.js'
 import { resolvePlace } from './place.js'
 import { checkOrder } from './read-options.js'
 import { Reader } from './reader.js'
@@ -27,29 +27,29 @@ export interface VerifyResult {
   readonly survivors?: VerifiedSurvivors
   /** true if the check included the genesis, whose hash is the stream's id */
   readonly genesis: boolean
-  /** true if the last verified block locks the stream */
+  /** true if the last verified record locks the stream */
   readonly locked: boolean
   readonly segments: number
-  readonly frames: number
-  /** size of the frames */
+  readonly batches: number
+  /** size of the batches */
   readonly bytes: number
-  readonly blocks: {
+  readonly entries: {
     readonly data: number,
     readonly seal: number,
     readonly producers: number
   }
-  /** number of data blocks whose data was erased */
+  /** number of records whose data was erased */
   readonly erased: number
-  /** number of verified seals, each vouched for by a majority of its segment's shards; 0 with `trust: 'node'` */
+  /** number of verified seals, each vouched for by a majority of its segment's copies; 0 with `trust: 'node'` */
   readonly certificates: number
   /**
    * the recoveries in the range and before it, the oldest first. Their seals are signed by a recovery key instead of
-   * the shards
+   * the copies
    */
   readonly recoveries: readonly Recovery[]
   /**
-   * The token of the last data block in the range, even if its data was erased; undefined if there is none. The token
-   * fixes all blocks before it, so keep it elsewhere to notice later whether the stream was rewritten.
+   * The token of the last record in the range, even if its data was erased; undefined if there is none. The token
+   * fixes all records before it, so keep it elsewhere to notice later whether the stream was rewritten.
    */
   readonly token: string | undefined
   /** the heights of those tokens of the option `find` that are in the range @internal */
@@ -70,9 +70,9 @@ export function sumOfResults (all: readonly VerifyResult[]): VerifyResult {
 
   return {
     ...all[0]!,
-    ...sums(all, 'segments', 'frames', 'bytes', 'erased', 'certificates'),
+    ...sums(all, 'segments', 'batches', 'bytes', 'erased', 'certificates'),
     ...survivors.length === 0 ? {} : { survivors: sums(survivors, 'records', 'erased', 'bytes') },
-    blocks: sums(all.map(({ blocks }) => blocks), 'data', 'seal', 'producers'),
+    entries: sums(all.map(({ entries: blocks }) => blocks), 'data', 'seal', 'producers'),
     locked: all.every(({ locked }) => locked)
   }
 }
@@ -81,7 +81,7 @@ export interface VerifiedSurvivors {
   /** the number of surviving records, including those whose data was erased */
   readonly records: number
   readonly erased: number
-  /** size of their frames */
+  /** size of their batches */
   readonly bytes: number
 }
 
@@ -114,8 +114,8 @@ export async function countSurvivors (
  *
  * @throws {BrokenChainError} if no node has a valid chain
  * @throws {InvalidCertificateError} naming the segment, if every node has an invalid certificate for its seal
- * @throws {BlockNotFoundError} if `to` isn't reached
- * @throws {LostBlocksError} if a recovery has lost the block before `from`
+ * @throws {RecordNotFoundError} if `to` isn't reached
+ * @throws {LostRecordsError} if a recovery has lost the block before `from`
  * @throws {InvalidArgumentError} if `to` comes before `from`
  * @throws {NotKnownYetError} if no node knows whether more blocks exist
  */
@@ -140,7 +140,7 @@ export async function verifyStream (
     { ...context, genesisBytes },
     { ...place, until, limit: 0, waitMs: 0, fresh: last == null ? undefined : 'decided', signal, onPlace }
   )
-  const counts: FrameCounts = { frames: 0, bytes: 0, blocks: { data: 0, seal: 0, producers: 0 }, erased: 0 }
+  const counts: FrameCounts = { batches: 0, bytes: 0, entries: { data: 0, seal: 0, producers: 0 }, erased: 0 }
   const segments = new Set<number>()
   const search = new TokenSearch(find)
   const isConfirmed = context.options.trust === 'majority'
@@ -192,7 +192,7 @@ export async function verifyStream (
     locked: reader.verifier.sealedBy != null && reader.verifier.sealedBy.seal.successor == null,
     segments: segments.size,
     ...counts,
-    certificates: isConfirmed ? counts.blocks.seal + (trimmed?.segments ?? 0) : 0,
+    certificates: isConfirmed ? counts.entries.seal + (trimmed?.segments ?? 0) : 0,
     recoveries: recoveries.filter(recovery => recovery.end <= end),
     token: search.last,
     found: search.found
@@ -200,18 +200,18 @@ export async function verifyStream (
 }
 
 interface FrameCounts {
-  frames: number
+  batches: number
   bytes: number
-  readonly blocks: Record<keyof VerifyResult['blocks'], number>
+  readonly entries: Record<keyof VerifyResult['entries'], number>
   erased: number
 }
 
 /** Adds a frame to the counts. Only its blocks in `[from, to)` count. */
 function countFrame (counts: FrameCounts, frame: Frame, from: Height, to: Height): void {
-  const kind = BlockKind[frame.kind] as keyof FrameCounts['blocks']
-  counts.frames++
+  const kind = BlockKind[frame.kind] as keyof FrameCounts['entries']
+  counts.batches++
   counts.bytes += frame.length
-  counts.blocks[kind] += Math.max(0, Math.min(frame.end, to) - Math.max(frame.height, from))
+  counts.entries[kind] += Math.max(0, Math.min(frame.end, to) - Math.max(frame.height, from))
   counts.erased += dataBlocksIn(frame, from, to, true) - dataBlocksIn(frame, from, to)
 }
 
@@ -220,7 +220,7 @@ function hasBlock (frame: Frame, height: Height, token: string): boolean {
     bytesEqual(frame.hashOf(height - frame.height), parseToken(token).block)
 }
 
-/** Returns the height of a token. @throws {BlockNotFoundError} if no node has the block */
+/** Returns the height of a token. @throws {RecordNotFoundError} if no node has the block */
 async function heightOf (context: ReaderContext, token: string, signal: AbortSignal | undefined): Promise<Height> {
   const place = await resolvePlace(context.metadata, context.stream, token, signal)
   for await (
@@ -231,7 +231,7 @@ async function heightOf (context: ReaderContext, token: string, signal: AbortSig
     }
   }
 
-  throw new BlockNotFoundError(token)
+  throw new RecordNotFoundError(token)
 }
 
 /**
@@ -240,6 +240,6 @@ async function heightOf (context: ReaderContext, token: string, signal: AbortSig
  */
 export function notReached (reader: Reader, what: string): Error {
   return reader.isEndConfirmed
-    ? new BlockNotFoundError(what)
+    ? new RecordNotFoundError(what)
     : new NotKnownYetError(reader.verifier.segment ?? '', reader.verifier.end ?? 0)
 }

@@ -154,7 +154,7 @@ function sealIn (event: Extract<ReadEvent, { type: 'frames' }>, height: Height):
   const frame = parseFrame(event.bytes)
   const data = frame.data().next().value
   if (frame.kind !== BlockKind.seal || data == null || !verifyFrame(frame)) {
-    throw new BrokenChainError('the last block of a sealed segment is no seal', height)
+    throw new BrokenChainError('the last record of a sealed segment is no seal', height)
   }
 
   const { successor } = decodeSeal(data)

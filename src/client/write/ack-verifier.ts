@@ -55,7 +55,7 @@ export class AckVerifier {
     }
     if (!isMastered(segment)) {
       throw new InvalidCertificateError(
-        `${node} acknowledged an append to ${stream}, but has no shard of its segment ${ack.segment}`
+        `${node} acknowledged an append to ${stream}, but has no copy of its segment ${ack.segment}`
       )
     }
     this.#last = { segment, node }
@@ -90,7 +90,7 @@ export class AckVerifier {
       const end = height + count
       verifyAnchor({ from: end, to: end, prevHash: lastHash }, anchor, receipt, descriptor.baseHeight)
     } catch (err) {
-      throw err instanceof InvalidProofError ? invalid(`with a receipt of other blocks: ${err.reason}`) : err
+      throw err instanceof InvalidProofError ? invalid(`with a receipt of other records: ${err.reason}`) : err
     }
     // If a repeated block was erased after it was first written, the node supplies the hash of its data, and could
     // supply the hash of any other data. So other nodes must confirm that the block was really erased.

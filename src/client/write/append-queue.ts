@@ -22,7 +22,7 @@ import {
   DeadlineError,
   InvalidArgumentError,
   FailedConditionsError,
-  LostBlocksError,
+  LostRecordsError,
   MalformedRecordError,
   MasterReplacedError,
   NotAllowedError,
@@ -44,7 +44,7 @@ import {
 import { DELAY_MS_MAX } from '../../base/clock.js'
 import { isInvalidData, reportInvalidData } from '../read/invalid-data.js'
 import { AckVerifier } from './ack-verifier.js'
-import { AckedFrame } from './acked-frame.js'
+import { AckedBatch } from './acked-batch.js'
 import { Attempts, isRetryable, isRetryableForKnownStream } from '../routing/attempts.js'
 import { ResponseTimeout } from '../routing/response-timeout.js'
 import { SlowTransfers, TransferAwareClock } from '../../base/slow-transfers.js'
@@ -125,20 +125,20 @@ export interface PendingAppend {
   /** the part of the frame that isn't acknowledged yet */
   readonly frame: Frame
   /** the parts of the frame that are acknowledged */
-  readonly parts: readonly AckedFrame[]
+  readonly parts: readonly AckedBatch[]
   /** how many times the frame was sent */
   attempts: number
   /**
    * resolves with the frame's position. There are several parts if the blocks were repeats, and were first written in
    * different frames
    */
-  readonly acked: Promise<readonly AckedFrame[]>
+  readonly acked: Promise<readonly AckedBatch[]>
 }
 
 interface Entry extends QueuedAppend, PendingAppend {
   frame: Frame
   follows: Sequence
-  readonly parts: AckedFrame[]
+  readonly parts: AckedBatch[]
   /**
    * returns the time until the frame's deadline, in ms. Time during which a large message crosses a slow link doesn't
    * count
@@ -160,7 +160,7 @@ interface Entry extends QueuedAppend, PendingAppend {
   settled: boolean
   /** reports the frame's outcome. It is called once the outcomes of all earlier frames are reported */
   report?: () => void
-  resolve(acked: readonly AckedFrame[]): void
+  resolve(acked: readonly AckedBatch[]): void
   reject(err: Error): void
 }
 
@@ -250,7 +250,7 @@ export class AppendQueue {
   }
 
   push (append: QueuedAppend): PendingAppend {
-    const { promise, resolve, reject } = Promise.withResolvers<readonly AckedFrame[]>()
+    const { promise, resolve, reject } = Promise.withResolvers<readonly AckedBatch[]>()
     const clock = new TransferAwareClock(this.#options.clock)
     const deadlineAt = clock.nowMs() + this.#options.deadlineMs
     const entry: Entry = {
@@ -295,7 +295,7 @@ export class AppendQueue {
     const reason = new ClosedError(
       blocks === 0
         ? 'the writer is closed'
-        : `closed before ${formatCount(blocks, 'block was', 'blocks were')} acknowledged: ${
+        : `closed before ${formatCount(blocks, 'record was', 'records were')} acknowledged: ${
           sent ? 'the data may have been' : 'none was'
         } written`,
       { cause }
@@ -590,12 +590,12 @@ export class AppendQueue {
         checkAckedTime(frame, this.#context.stream, place)
       }
       if (count >= frame.count) {
-        entry.parts.push(new AckedFrame(frame, { segment, receipt, ...place }, provisional, node))
+        entry.parts.push(new AckedBatch(frame, { segment, receipt, ...place }, provisional, node))
         return true
       }
 
       const [there, rest] = splitFrame(frame, count)
-      entry.parts.push(new AckedFrame(there, { segment, receipt, ...place }, provisional, node))
+      entry.parts.push(new AckedBatch(there, { segment, receipt, ...place }, provisional, node))
       entry.frame = rest
       entry.follows = there.lastSequence
       this.bytes += rest.length - frame.length
@@ -704,7 +704,7 @@ export class AppendQueue {
         : recoveryThatLost(await recoveries(this.#closing.signal), last.height)
       if (lost != null) {
         const sequence = err instanceof SequenceGapError ? err.expected - 1 : this.#history.sequenceBelow(lost.cut)
-        this.fail(new LostBlocksError(lost.stream, lost.id, lost.cut, lost.resumeAt, undefined, sequence))
+        this.fail(new LostRecordsError(lost.stream, lost.id, lost.cut, lost.resumeAt, undefined, sequence))
       } else if (err instanceof ProducerForgottenError && this.#history.mayIntroduce(entry)) {
         entry.introduces = true
       } else {

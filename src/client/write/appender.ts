@@ -4,9 +4,9 @@ import { CatenaryError, ClosedError, DeadlineError, InvalidArgumentError } from 
 import { parseHeights } from '../partitions/position.js'
 import { isRetryable } from '../routing/attempts.js'
 import { selectionOf } from '../selection.js'
-import { resultIn } from './acked-frame.js'
+import { resultIn } from './acked-batch.js'
 import { isPlainCall } from './append-call.js'
-import { bytesFor, transientBytesFor } from './block-data.js'
+import { bytesFor, transientBytesFor } from './record-input.js'
 import { hasValidId, withId, withListCount } from './record-ids.js'
 import { SharedWriter } from './shared-writer.js'
 import { APPEND_OPTIONS, checkCondition, checkProvable } from './write-options.js'
@@ -14,9 +14,9 @@ import { mustSign, stamped } from '../authors/signing.js'
 import type { Clock } from '../../base/clock.js'
 import type { Settings } from '../../chain/index.js'
 import type { KeyCondition } from '../../protocols/append/service.js'
-import type { AppendResult, ListAppendResult, StreamAppendResult } from './acked-frame.js'
+import type { AppendResult, ListAppendResult, StreamAppendResult } from './acked-batch.js'
 import type { AppendCall, CheckedAppend } from './append-call.js'
-import type { BlockData, ToBytes } from './block-data.js'
+import type { RecordInput, ToBytes } from './record-input.js'
 import type { SharedTarget, SharedWriterOptions } from './shared-writer.js'
 import type { AppendOptions, IfNone } from './write-options.js'
 import type { Writer } from './writer.js'
@@ -124,7 +124,7 @@ export class Appender<W extends Appending, R> {
   }
 
   /** Appends the data as it is at the moment of the call. */
-  async append (data: BlockData, options: AppendOptions | undefined): Promise<R> {
+  async append (data: RecordInput, options: AppendOptions | undefined): Promise<R> {
     const call = this.#callOf([this.#toTransientBytes(data)], options)
 
     return unlessAborted(this.#appendOne(call), call.options.signal)
@@ -137,7 +137,7 @@ export class Appender<W extends Appending, R> {
    */
   async appendList (
     list: readonly unknown[],
-    prepare: (item: unknown) => BlockData,
+    prepare: (item: unknown) => RecordInput,
     options: AppendOptions | undefined
   ): Promise<ListAppendResult> {
     if (list.length === 0) {

@@ -1,5 +1,5 @@
 /** Size limits for frames and their blocks. */
-import { FRAME_HEADER_BYTES, frameBytesMax, largeBytesMaxOf } from '../../chain/index.js'
+import { FRAME_HEADER_BYTES, batchBytesMax, largeBytesMaxOf } from '../../chain/index.js'
 import { whole } from '../../base/options.js'
 import { WINDOW_BYTES } from '../../protocols/wire/window.js'
 import type { Settings } from '../../chain/index.js'
@@ -23,16 +23,16 @@ const BLOCK_OVERHEAD_BYTES = 28
 
 const frameSize = whole(FRAME_HEADER_BYTES).needed
 
-/** Returns the maximum data size of a block: the size at which it fills a frame alone. */
-export function blockBytesMax (frameBytesMax: number): number {
-  frameSize.check(frameBytesMax, 'blockBytesMax: frameBytesMax')
+/** Returns the maximum data size of a record: the size at which it fills a batch alone. */
+export function recordBytesMax (batchBytesMax: number): number {
+  frameSize.check(batchBytesMax, 'recordBytesMax: batchBytesMax')
 
-  return Math.max(0, Math.floor(frameBytesMax / 8) * 8 - FRAME_HEADER_BYTES - BLOCK_OVERHEAD_BYTES)
+  return Math.max(0, Math.floor(batchBytesMax / 8) * 8 - FRAME_HEADER_BYTES - BLOCK_OVERHEAD_BYTES)
 }
 
 /** Returns the maximum data size of a block in a stream with these settings. */
 export function blockBytesMaxOf (settings: Settings): number {
-  const inFrames = blockBytesMax(frameBytesMax({ capacity: settings.segmentBytes, settings }))
+  const inFrames = recordBytesMax(batchBytesMax({ capacity: settings.segmentBytes, settings }))
 
   return Math.max(inFrames, largeBytesMaxOf(settings))
 }

@@ -9,7 +9,7 @@
  */
 import type { Height, Sequence } from '../../chain/index.js'
 import type { AppendAck } from '../../protocols/append/service.js'
-import type { AckedFrame } from './acked-frame.js'
+import type { AckedBatch } from './acked-batch.js'
 
 export interface ProducerHistoryOptions {
   /**
@@ -79,7 +79,7 @@ export class ProducerHistory {
   }
 
   /** Records where acknowledged blocks were written. */
-  placed ({ height, count, lastSequence: sequence }: Pick<AckedFrame, 'height' | 'count' | 'lastSequence'>): void {
+  placed ({ height, count, lastSequence: sequence }: Pick<AckedBatch, 'height' | 'count' | 'lastSequence'>): void {
     this.#last = sequence > (this.#last?.sequence ?? 0) ? { height: height + count - 1, sequence } : this.#last
   }
 

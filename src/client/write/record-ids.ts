@@ -15,7 +15,7 @@ import {
 import { COUNT_HEADER, listCountOf } from '../../chain/records/record-list.js'
 import type { Block, Height, Receipt } from '../../chain/index.js'
 import type { RepeatedId } from '../../protocols/append/repeated-ids.js'
-import type { AppendResult, StreamAppendResult } from './acked-frame.js'
+import type { AppendResult, StreamAppendResult } from './acked-batch.js'
 
 /** The partition that has the first record with an id. */
 export interface ReceiptSource {

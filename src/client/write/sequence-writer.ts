@@ -12,13 +12,13 @@ import {
   signRecord
 } from '../../chain/index.js'
 import { AppendQueue } from './append-queue.js'
-import { blockBytesMax } from './frame-size.js'
+import { recordBytesMax } from './frame-size.js'
 import { probeFrame } from './probe-frame.js'
 import { ANSWER_TIMEOUT_MS } from './write-options.js'
 import { stamped } from '../authors/signing.js'
 import type { Codec, Frame, Height, Sequence } from '../../chain/index.js'
 import type { ResolvedClientOptions } from '../options.js'
-import type { AckedFrame } from './acked-frame.js'
+import type { AckedBatch } from './acked-batch.js'
 import type { AppendContext, QueuedAppend } from './append-queue.js'
 
 const DEADLINE_MS = 60_000
@@ -28,7 +28,7 @@ const FRAME_BYTES = 256 * 1024
 /** The parts of a `Partition` that a `SequenceWriter` needs. */
 export interface WrittenPartition {
   readonly context: AppendContext & { readonly options: Pick<ResolvedClientOptions, 'clock' | 'backoff'> }
-  readonly frameBytesMax: number
+  readonly batchBytesMax: number
 }
 
 type NumberedFrame = Pick<QueuedAppend, 'frame' | 'follows' | 'sign'>
@@ -140,7 +140,7 @@ export class SequenceWriter {
     const data = this.#sign ? signRecord(stamped(given, context), context.stream, context.connector.signer) : given
     if (this.#builder?.add(data, sequence, salt) !== true) {
       this.flush()
-      const { frameBytesMax: bytesMax, context: { options: { clock } } } = this.#target
+      const { batchBytesMax: bytesMax, context: { options: { clock } } } = this.#target
       const bytesExpected = this.#frameLength + (this.#frameLength >> 4)
       const builder = new FrameBuilder({
         producer: this.#producer,
@@ -148,12 +148,12 @@ export class SequenceWriter {
         bytesMax,
         // The largest possible size limit is used here, because the stream's own limit may have grown since the target
         // partition was opened. The master checks the stream's limit.
-        largeBytesMax: blockBytesMax(LARGE_FRAME_BYTES_MAX),
+        largeBytesMax: recordBytesMax(LARGE_FRAME_BYTES_MAX),
         bytesExpected,
         clock
       })
       if (!builder.add(data, sequence, salt)) {
-        throw new TooLargeError('A block', data.length, LARGE_BLOCK_BYTES_MAX)
+        throw new TooLargeError('A record', data.length, LARGE_BLOCK_BYTES_MAX)
       }
       this.#builder = builder
       this.#unacked.push(sequence)
@@ -264,7 +264,7 @@ function queueOf (
   )
 }
 
-async function push (queue: AppendQueue, append: NumberedFrame): Promise<readonly AckedFrame[]> {
+async function push (queue: AppendQueue, append: NumberedFrame): Promise<readonly AckedBatch[]> {
   const { codec } = append.frame
   const packing = codec == null ? undefined : { content: 'bytes' as const, codec }
 

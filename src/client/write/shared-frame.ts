@@ -114,7 +114,7 @@ export function checkFitsFrame ({ blocks, isTransaction = false }: AppendCall, b
     throw new TooLargeError(what, bytes, bytesMax)
   }
   if (blocks.length > FRAME_BLOCKS_MAX) {
-    throw new InvalidArgumentError(`${what} can have ${FRAME_BLOCKS_MAX} blocks, and this one has ${blocks.length}`)
+    throw new InvalidArgumentError(`${what} can have ${FRAME_BLOCKS_MAX} records, and this one has ${blocks.length}`)
   }
 }
 

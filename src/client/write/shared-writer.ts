@@ -11,7 +11,7 @@ import {
   DeadlineError,
   FailedConditionsError,
   KeyConflictError,
-  LostBlocksError,
+  LostRecordsError,
   PartitionsChangedError,
   ProtocolError,
   QuotaError,
@@ -24,7 +24,7 @@ import { failedConditionsIn } from '../../protocols/append/failed-conditions.js'
 import { repeatsIn } from '../../protocols/append/repeated-ids.js'
 import { needsPartition } from '../partitions/position.js'
 import { isRetryable } from '../routing/attempts.js'
-import { resultIn } from './acked-frame.js'
+import { resultIn } from './acked-batch.js'
 import { checkOnePartition, isConditional, partitionOfCall } from './append-call.js'
 import { asRepeat, resultOfRepeat, withReceipt } from './record-ids.js'
 import { checkFitsFrame, SharedFrame } from './shared-frame.js'
@@ -32,7 +32,7 @@ import type { Clock } from '../../base/clock.js'
 import type { InTrace, Tracer } from '../../base/tracer.js'
 import type { Settings } from '../../chain/index.js'
 import type { RepeatedId } from '../../protocols/append/repeated-ids.js'
-import type { StreamAppendResult } from './acked-frame.js'
+import type { StreamAppendResult } from './acked-batch.js'
 import type { AppendCall } from './append-call.js'
 import type { ReceiptSource } from './record-ids.js'
 import type { Writer } from './writer.js'
@@ -43,7 +43,7 @@ const PENDING_BYTES_MAX = 128 * 1024 * 1024
 /** What a `SharedWriter` needs of a partition. */
 export interface SharedTarget extends ReceiptSource {
   readonly settings: Settings
-  readonly frameBytesMax: number
+  readonly batchBytesMax: number
   /** @param partitions - the number of partitions by which the records are routed, if they are */
   appendingWriter(partitions: number | undefined): Writer
   tail(): Promise<{ readonly token?: string | undefined }>
@@ -159,13 +159,13 @@ export class SharedWriter {
 
   /** @throws {InvalidArgumentError} {@link TooLargeError} if no single frame of one partition can take the call */
   #partitionOf ({ call, number }: SharedAppend, { targets, fixed }: SharedRoutes): number {
-    const { settings, frameBytesMax } = targets[0]!
+    const { settings, batchBytesMax } = targets[0]!
     if (expectsOnlyTail(call) && targets.length > 1) {
       throw needsPartition('append: expectTail')
     }
     const partition = fixed ?? call.options.partition ?? partitionOfCall(call, targets.length)
     checkOnePartition(call, partition, partitionCountOf(settings))
-    checkFitsFrame(call, frameBytesMax)
+    checkFitsFrame(call, batchBytesMax)
     if (partition != null) {
       return partition
     }
@@ -217,7 +217,7 @@ export class SharedWriter {
     do {
       // The calls of one turn of the event loop share a frame.
       await nextTurn(this.#options.clock)
-      const frame = new SharedFrame(lane.target.frameBytesMax, lane.partition)
+      const frame = new SharedFrame(lane.target.batchBytesMax, lane.partition)
       const appends = takeInto(frame, lane.waiting)
       if (appends.length > 0) {
         await this.#send(lane, routes, frame, appends).catch((err: unknown) => {
@@ -237,7 +237,7 @@ export class SharedWriter {
       result.reject(err)
     }
     // The waiting appends may continue the lost ones, so their callers have to learn of the loss too.
-    if (err instanceof LostBlocksError) {
+    if (err instanceof LostRecordsError) {
       for (const { result } of lane.waiting.splice(0)) {
         result.reject(err)
       }
@@ -262,10 +262,10 @@ export class SharedWriter {
     if (this.#ending.signal.aborted) {
       throw new ClosedError('not written: closed before it was sent')
     }
-    const { frameBytesMax } = lane.target
-    if (lane.writer == null || lane.writer.failure != null || lane.writerFrameBytesMax !== frameBytesMax) {
+    const { batchBytesMax } = lane.target
+    if (lane.writer == null || lane.writer.failure != null || lane.writerFrameBytesMax !== batchBytesMax) {
       lane.writer?.abort()
-      lane.writerFrameBytesMax = frameBytesMax
+      lane.writerFrameBytesMax = batchBytesMax
       lane.writer = lane.target.appendingWriter(routes.fixed == null ? routes.targets.length : undefined)
     }
     const { writer, partition } = lane

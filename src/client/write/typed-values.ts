@@ -8,11 +8,11 @@ import { InvalidArgumentError, SchemaError } from '../../base/errors.js'
 import { shown } from '../../base/options.js'
 import { jsonOfValue } from '../../chain/records/block-text.js'
 import { applySchema, resultOfSchema, unusableSchema } from '../schema.js'
-import { isRecordData } from './block-data.js'
+import { isRecordData } from './record-input.js'
 import type { Content, Height } from '../../chain/index.js'
-import type { StreamBlock } from '../read/block.js'
+import type { StreamRecord } from '../read/stream-record.js'
 import type { Schema, ValueType } from '../schema.js'
-import type { BlockData, RecordData } from './block-data.js'
+import type { RecordInput, RecordData } from './record-input.js'
 
 const REMEDY = "Open the stream with encode, which turns a result back into JSON, or with store: 'input'"
 
@@ -22,7 +22,7 @@ const REMEDY = "Open the stream with encode, which turns a result back into JSON
  *
  * @throws {SchemaError} {@link InvalidArgumentError}
  */
-export function untypedDataOf (type: ValueType, data: unknown, content: Content | undefined): BlockData {
+export function untypedDataOf (type: ValueType, data: unknown, content: Content | undefined): RecordInput {
   if ('tombstone' in Object(data)) {
     const { tombstone, ...record } = data as RecordData & { readonly tombstone: unknown }
     if (tombstone !== true || record.key == null || 'value' in record) {
@@ -49,7 +49,7 @@ export function untypedDataOf (type: ValueType, data: unknown, content: Content 
  *
  * @throws {SchemaError} {@link InvalidArgumentError}
  */
-export function changedCopyOf (type: ValueType, block: StreamBlock): string | undefined {
+export function changedCopyOf (type: ValueType, block: StreamRecord): string | undefined {
   const value = untypedJsonOf(block)
   const given = JSON.stringify(value)
   const stored = jsonToStore(type, given, block.height)
@@ -68,7 +68,7 @@ export function changedCopyOf (type: ValueType, block: StreamBlock): string | un
  * @param stored - the JSON that the update is about to store
  * @throws {InvalidArgumentError} if the update would drop or change such a field
  */
-export function checkUpdate ({ schema }: ValueType, latest: StreamBlock, stored: string): void {
+export function checkUpdate ({ schema }: ValueType, latest: StreamRecord, stored: string): void {
   let before: unknown
   try {
     before = untypedJsonOf(latest)
@@ -292,12 +292,12 @@ function hasField (part: unknown, name: string): part is Readonly<Record<string,
 }
 
 /** Parses a block's value, whichever schema the block has. @throws {InvalidArgumentError} if it isn't JSON */
-function untypedJsonOf (block: StreamBlock): unknown {
+function untypedJsonOf (block: StreamRecord): unknown {
   return jsonOfValue(block.valueBytes, block.height)
 }
 
 /** @throws {InvalidArgumentError} if parsing has rounded an integer of the block, so that writing it would change it */
-function checkNotRounded (value: unknown, block: StreamBlock): void {
+function checkNotRounded (value: unknown, block: StreamRecord): void {
   const pending = [value]
   for (const part of pending) {
     if (isContainer(part)) {

@@ -149,7 +149,7 @@ function checked (part: Recoveries, recovered: StreamRecovered, context: ApplyCo
   const { shards = [] } = namedBySeal(stream, sealed.seal.frameBytes)?.descriptor ?? {}
   if (new Set(shards.map(({ peerId }) => nodeOfPeer(context.part(members), peerId))).size < shards.length) {
     return new InvalidArgumentError(
-      `${named.name} can't continue on the proposed shards, because two of them are cells of one node. Repeat the command with another node's address`
+      `${named.name} can't continue on the proposed copies, because two of them are cells of one node. Repeat the command with another node's address`
     )
   }
 

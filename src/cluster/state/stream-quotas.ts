@@ -81,7 +81,7 @@ export function quotaOf (
   part: Streams,
   rules: Rules,
   named: NamedStream,
-  measure: 'streams' | 'roomBytes',
+  measure: 'streams' | 'diskSpaceBytes',
   { timestamp, cluster }: Pick<ApplyContext, 'timestamp' | 'cluster'>
 ): QuotaLeft | undefined {
   const { stream, quotaBytes } = named
@@ -89,13 +89,13 @@ export function quotaOf (
     return undefined
   }
   const name = grantedName(part, rules, named)
-  if (measure === 'roomBytes' && isOnLastQuota(rules, named, name, timestamp)) {
+  if (measure === 'diskSpaceBytes' && isOnLastQuota(rules, named, name, timestamp)) {
     const others = [...part.byId.values()].filter(other =>
       other.stream !== stream && other.quotaBytes != null && quotaOwnerOf(other) === quotaOwnerOf(named)
     )
     return {
       left: quotaBytes! - others.reduce((sum, other) => sum + roomOf(other), 0),
-      over: new QuotaError(MEASURED.roomBytes.words, quotaBytes!, quotaOwnerOf(named), name)
+      over: new QuotaError(MEASURED.diskSpaceBytes.words, quotaBytes!, quotaOwnerOf(named), name)
     }
   }
   const quotas = boundsOf(rules, quotaOwnerOf(named), 'create', name, measure, timestamp).map(rule => {
@@ -128,6 +128,6 @@ export function isRoomBounded (rules: Rules, named: NamedStream, at: Timestamp):
   const name = grantedPipelineName(rules, wholeNameOf(named.genesis.descriptor.settings))
 
   return kindOf(named.name).chargedTo === 'itself' &&
-    (boundsOf(rules, quotaOwnerOf(named), 'create', name, 'roomBytes', at).length > 0 ||
+    (boundsOf(rules, quotaOwnerOf(named), 'create', name, 'diskSpaceBytes', at).length > 0 ||
       isOnLastQuota(rules, named, name, at))
 }

@@ -207,14 +207,14 @@ function Seal ({ seal }: Pick<ChainColumn, 'seal'>): JSX.Element {
 }
 
 function Flag (
-  { group: { of, group, paused, lagBlocks, oldestMs }, part, line }: {
+  { group: { of, group, paused, lagRecords, oldestMs }, part, line }: {
     readonly group: GroupRow,
     /** position in the column, from 0 to 1 */
     readonly part: number,
     readonly line: number
   }
 ): JSX.Element {
-  const lag = lagBlocks === 0 || oldestMs == null ? 'no lag' : `${duration(oldestMs)} lag`
+  const lag = lagRecords === 0 || oldestMs == null ? 'no lag' : `${duration(oldestMs)} lag`
 
   return (
     <span

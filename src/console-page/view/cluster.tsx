@@ -59,7 +59,7 @@ export function ClusterPage (
   }
   const { nodes: cells, streams } = cluster
   const nodes = wholeNodes(cells)
-  const known = streams.flatMap(({ blocksPerSecond }) => blocksPerSecond ?? [])
+  const known = streams.flatMap(({ recordsPerSecond }) => recordsPerSecond ?? [])
   const zones = new Set(nodes.flatMap(({ zone }) => zone ?? []))
 
   return (
@@ -100,8 +100,8 @@ function shownOf (streams: readonly StreamRow[], nodes: number, rates: RatesView
   const importance = new Map(
     streams.map(stream => {
       // the history doesn't contain the last half minute
-      const { id, blocksPerSecond = 0 } = stream
-      const written = rates?.streams.get(id)?.reduce((sum, rate) => sum + rate, blocksPerSecond) ?? blocksPerSecond
+      const { id, recordsPerSecond = 0 } = stream
+      const written = rates?.streams.get(id)?.reduce((sum, rate) => sum + rate, recordsPerSecond) ?? recordsPerSecond
       return [stream, stream.isForked || hasTooFewCopies(stream, nodes) ? Infinity : written]
     })
   )
@@ -218,13 +218,13 @@ function Placement (
             </tr>
           </thead>
           <tbody onKeyDown={moveFocus('ArrowUp', 'ArrowDown', 'a')}>
-            {streams.map(({ name, id, blocksPerSecond, size, copies }) => (
+            {streams.map(({ name, id, recordsPerSecond, size, copies }) => (
               <tr key={id}>
                 <th scope='row'>
                   <a href={streamHash(name)}>{name}</a>
                 </th>
-                <td class='number'>{blocksPerSecond == null ? '' : count(blocksPerSecond)}</td>
-                <td class='number end'>{size == null ? '' : count(size.blocks)}</td>
+                <td class='number'>{recordsPerSecond == null ? '' : count(recordsPerSecond)}</td>
+                <td class='number end'>{size == null ? '' : count(size.entries)}</td>
                 <Copies nodes={nodes} copies={copies} />
               </tr>
             ))}
@@ -456,13 +456,13 @@ function Groups ({ groups }: { readonly groups: readonly GroupRow[] }): JSX.Elem
           </tr>
         </thead>
         <tbody>
-          {shown.map(({ of, group, lagBlocks, oldestMs, paused }) => (
+          {shown.map(({ of, group, lagRecords, oldestMs, paused }) => (
             <tr key={`${of} ${group}`}>
               <th scope='row'>
                 <a href={hashOf({ page: 'group', stream: of, name: group })}>{group}</a>{' '}
                 <span class='quiet'>on {of}{paused === '' ? '' : ', paused'}</span>
               </th>
-              <td class='number'>{count(lagBlocks)}</td>
+              <td class='number'>{count(lagRecords)}</td>
               <td class='number'>{oldestMs == null ? '–' : duration(oldestMs)}</td>
             </tr>
           ))}

@@ -46,7 +46,7 @@ function KafkaGroups (
     const { end = 0, facts, size } = byName.get(of) ?? {}
     const gaps = facts?.recoveries.reduce((sum, gap) => sum + Math.max(0, gap.resumeAt - Math.max(offset, gap.end)), 0)
     // trimmed and compacted blocks are never delivered either
-    return size && Math.max(0, Math.min(end - offset - gaps!, size.blocks))
+    return size && Math.max(0, Math.min(end - offset - gaps!, size.entries))
   }
 
   return (
@@ -115,8 +115,8 @@ function GroupTable ({ state }: { readonly state: State }): JSX.Element {
         {
           title: 'Lag',
           isNumber: true,
-          value: ({ lagBlocks }) => lagBlocks,
-          cell: ({ lagBlocks, isEstimate }) => `${isEstimate ? '~' : ''}${counted(lagBlocks, 'record')}`
+          value: ({ lagRecords }) => lagRecords,
+          cell: ({ lagRecords, isEstimate }) => `${isEstimate ? '~' : ''}${counted(lagRecords, 'record')}`
         },
         {
           title: 'Oldest',
@@ -218,7 +218,7 @@ function Group (
 }
 
 function Position (
-  { info: { lagBlocks, oldestMs, floor, end, leased, lost } }: Pick<GroupDetail, 'info'>
+  { info: { lagRecords, oldestMs, floor, end, leased, lost } }: Pick<GroupDetail, 'info'>
 ): JSX.Element {
   return (
     <section aria-labelledby='position'>
@@ -237,7 +237,7 @@ function Position (
         </div>
         <div>
           <dt>Lag</dt>
-          <dd>{counted(lagBlocks, 'record')}{oldestMs == null ? '' : `, ${duration(oldestMs)}`}</dd>
+          <dd>{counted(lagRecords, 'record')}{oldestMs == null ? '' : `, ${duration(oldestMs)}`}</dd>
         </div>
         <div>
           <dt>Leased</dt>

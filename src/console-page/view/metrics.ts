@@ -12,9 +12,9 @@ const seconds: Format = value => value < 1 ? `${amount(value * 1000)} ms` : `${a
 export const METRICS: Readonly<Record<string, ReadonlyArray<readonly [name: string, title: string, format: Format]>>> =
   {
     Traffic: [
-      ['catenary_appended_blocks_total', 'Records appended', rate],
+      ['catenary_appended_records_total', 'Records appended', rate],
       ['catenary_appended_bytes_total', 'Bytes appended', byteRate],
-      ['catenary_read_blocks_total', 'Records read', rate],
+      ['catenary_read_records_total', 'Records read', rate],
       ['catenary_read_bytes_total', 'Bytes read', byteRate],
       ['catenary_append_seconds', 'Append latency, p99', seconds],
       ['catenary_sync_seconds', 'Sync latency, p99', seconds],
@@ -25,25 +25,25 @@ export const METRICS: Readonly<Record<string, ReadonlyArray<readonly [name: stri
       ['process_cpu_seconds_total', 'CPU, of one core', percent],
       ['nodejs_eventloop_active_seconds_total', 'Event loop utilization', percent],
       ['process_resident_memory_bytes', 'Memory', size],
-      ['catenary_room_bytes', 'Free disk space', size]
+      ['catenary_free_bytes', 'Free disk space', size]
     ],
     Replication: [
       ['catenary_masterships', 'Masterships', count],
       ['catenary_elections_total', 'Elections won', rate],
-      ['catenary_lag_blocks', 'Lag of the slowest copy, records', count],
+      ['catenary_lag_records', 'Lag of the slowest copy, records', count],
       ['catenary_mailbox_messages', 'Messages in the fullest mailbox', count],
       ['catenary_members:no', 'Unreachable nodes', count],
-      ['catenary_silent_shards', 'Silent copies', count],
-      ['catenary_masterless_shards', 'Copies without a master', count],
+      ['catenary_silent_copies', 'Silent copies', count],
+      ['catenary_masterless_copies', 'Copies without a master', count],
       ['catenary_short_segments', 'Segments with too few copies', count]
     ],
     Storage: [
-      ['catenary_shards:opened', 'Open copies', count],
-      ['catenary_shards:sealed', 'Sealed copies', count],
-      ['catenary_shards:quarantined', 'Quarantined copies', count],
+      ['catenary_copies:opened', 'Open copies', count],
+      ['catenary_copies:sealed', 'Sealed copies', count],
+      ['catenary_copies:quarantined', 'Quarantined copies', count],
       ['catenary_missing_segments', 'Missing segments', count],
-      ['catenary_copies_pending', 'Segments to copy', count],
-      ['catenary_copied_bytes_total', 'Bytes copied', byteRate],
+      ['catenary_repairs_pending', 'Segments to copy', count],
+      ['catenary_repaired_bytes_total', 'Bytes copied', byteRate],
       ['catenary_scrub_pending', 'Segments to scrub', count],
       ['catenary_erasures_pending', 'Segments to erase data in', count]
     ],

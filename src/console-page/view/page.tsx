@@ -416,7 +416,7 @@ worker.addEventListener('message', ({ data }: MessageEvent<FromWorker>) => {
   } else if (data.type === 'found') {
     go({ page: 'stream', name: data.name, search: undefined, token: data.token })
   } else if (data.type === 'proof') {
-    save(`block-${data.height}.proof.json`, data.file)
+    save(`record-${data.height}.proof.json`, data.file)
   }
   update(received(state, data))
 })

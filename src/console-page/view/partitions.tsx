@@ -18,7 +18,7 @@ interface PartitionsProps {
 
 /** The partitions of a stream, each with a link to its segments and its blocks. */
 export function Partitions ({ state, groups: rows, parts, views }: PartitionsProps): JSX.Element {
-  const { blocksPerSecond, blocks, bytes, copies, master, groups } = streamColumns(state, rows)
+  const { recordsPerSecond, blocks, bytes, copies, master, groups } = streamColumns(state, rows)
 
   return (
     <section aria-labelledby='partitions'>
@@ -33,7 +33,7 @@ export function Partitions ({ state, groups: rows, parts, views }: PartitionsPro
         empty='Reading …'
         columns={[
           { title: 'Partition', cell: ({ name }) => <a href={streamHash(name)}>{name}</a> },
-          blocksPerSecond,
+          recordsPerSecond,
           blocks,
           bytes,
           {

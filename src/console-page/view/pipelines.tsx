@@ -41,7 +41,7 @@ export function PipelinesPage (
             <Pipeline
               key={`${pipeline.target} ${pipeline.name}`}
               pipeline={pipeline}
-              rate={cluster?.streams.find(({ name }) => name === pipeline.target)?.blocksPerSecond ?? 0}
+              rate={cluster?.streams.find(({ name }) => name === pipeline.target)?.recordsPerSecond ?? 0}
               lineage={lineages[`${pipeline.target} ${pipeline.name}`]}
               verify={() => {
                 verify(pipeline)

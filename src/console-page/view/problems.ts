@@ -119,17 +119,17 @@ export function problemsIn (
       {
         isSevere: true,
         text: 'Complete copies of other nodes replace what is damaged',
-        runbook: 'CatenaryShardQuarantined'
+        runbook: 'CatenaryCopyQuarantined'
       }
     ),
     ...nodes.some(({ state }) => state === 'unreachable') ? [] : ofStreams(
       // the copies of a new stream aren't known in the first moment
       streams.filter(stream =>
-        stream.blocksPerSecond != null && hasTooFewCopies(stream, nodes.length) &&
+        stream.recordsPerSecond != null && hasTooFewCopies(stream, nodes.length) &&
         !Object.values(stream.copies).some(state => state === 'copying' || state === 'quarantined')
       ),
       ['has too few copies.', 'have too few copies.'],
-      { isSevere: false, text: 'No other node has free disk space', runbook: 'CatenaryShortOfShards' }
+      { isSevere: false, text: 'No other node has free disk space', runbook: 'CatenaryOpenSegmentShort' }
     ),
     ...ofSealedCopies(nodes, streams),
     ...ofZones(streams),
@@ -270,7 +270,7 @@ export function problemsOfNode (
     ...found(
       lastCopies > 0,
       true,
-      'CatenaryBlocksLost',
+      'CatenaryRecordsLost',
       'has committed records that the other nodes have lost',
       `It keeps them in ${counted(lastCopies, 'segment')}, but readers don’t get them.`
     ),
@@ -291,7 +291,7 @@ export function problemsOfNode (
     ...found(
       free < Math.max(FREE_BYTES_MIN, capacityBytes / 10) || isFullSoon,
       free === 0,
-      'CatenaryRoomLow',
+      'CatenaryDiskSpaceLow',
       'is running out of disk space',
       `${size(free)} are left for new segments${
         isFullSoon ? `, which lasts ${duration(fullInMs)} at the current rate` : ''

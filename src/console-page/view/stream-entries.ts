@@ -29,7 +29,7 @@ export function entriesOf (streams: readonly StreamRow[]): StreamEntry[] {
 export function sizeOf (entry: StreamEntry): StreamSize | undefined {
   return entry.parts.some(({ size }) => size == null)
     ? undefined
-    : { blocks: totalOf(entry, ({ size }) => size!.blocks)!, bytes: totalOf(entry, ({ size }) => size!.bytes)! }
+    : { entries: totalOf(entry, ({ size }) => size!.entries)!, bytes: totalOf(entry, ({ size }) => size!.bytes)! }
 }
 
 /** Adds up a value of the partitions; undefined if none has it. */

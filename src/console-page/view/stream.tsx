@@ -59,8 +59,10 @@ export function StreamPage (props: StreamPageProps): JSX.Element {
   // report it. The blocks beyond the reported end are added to the number of blocks that is shown.
   const { open } = whole == null && entry != null ? entry.parts[0]! : {}
   const newer = open != null && open.number === stream.segments.at(-1)!.number ? Math.max(0, stream.end - open.end) : 0
-  const blocks = kept == null ? '' : counted(kept.blocks + newer, 'record')
-  const blocksPerSecond = whole == null ? stream.blocksPerSecond : entry && totalOf(entry, row => row.blocksPerSecond)
+  const blocks = kept == null ? '' : counted(kept.entries + newer, 'record')
+  const recordsPerSecond = whole == null
+    ? stream.recordsPerSecond
+    : entry && totalOf(entry, row => row.recordsPerSecond)
   const copies = Math.min(
     replication,
     ...entry?.parts.flatMap(({ count }) => count?.copies ?? []) ?? [],
@@ -97,7 +99,7 @@ export function StreamPage (props: StreamPageProps): JSX.Element {
         </span>
         {locked ? '' : (
           <span class='rate'>
-            {blocksPerSecond == null ? '' : `${counted(blocksPerSecond, 'record')}/s`}{' '}
+            {recordsPerSecond == null ? '' : `${counted(recordsPerSecond, 'record')}/s`}{' '}
             {whole == null ? <Sparkline values={rates?.streams.get(stream.id)} /> : ''}
           </span>
         )}
@@ -125,7 +127,7 @@ export function StreamPage (props: StreamPageProps): JSX.Element {
       </h1>
       {whole == null && stream.recoveries.length > 0 ? <Recoveries stream={stream} /> : ''}
       {hasSettings ? <SettingsOf stream={stream} /> : ''}
-      <Summary text={`${blocks}, ${count(blocksPerSecond ?? 0)} per second`} />
+      <Summary text={`${blocks}, ${count(recordsPerSecond ?? 0)} per second`} />
       {place.hasAccess !== true
         ? ''
         : (
@@ -226,7 +228,7 @@ function Erasures (
           { title: 'Erasure', cell: erasure => isMerged(erasure) ? 'older ones' : erasure.height },
           {
             title: 'Records',
-            cell: ({ blocks, ranges, partition }) =>
+            cell: ({ records: blocks, ranges, partition }) =>
               `${count(blocks)}${isWhole ? ` in partition ${partition}` : ''}${
                 ranges.length === 0 ? '' : `, at ${heights(ranges)}`
               }`

@@ -17,7 +17,7 @@ import type { Column } from './table.js'
 
 export function StreamsPage ({ state }: { readonly state: State }): JSX.Element {
   const { cluster, byteRates, permissions } = state
-  const { blocksPerSecond, blocks, bytes, copies, master, groups } = streamColumns(state, state.groups?.rows ?? [])
+  const { recordsPerSecond, blocks, bytes, copies, master, groups } = streamColumns(state, state.groups?.rows ?? [])
   const [wanted, setWanted] = useState('')
   const [expanded, setExpanded] = useState<readonly string[]>([])
   const streams = entriesOf(cluster?.streams ?? [])
@@ -75,7 +75,7 @@ export function StreamsPage ({ state }: { readonly state: State }): JSX.Element 
                 </>
               )
             },
-            blocksPerSecond,
+            recordsPerSecond,
             rateColumn('Bytes/s', ({ bytesPerSecond }) => bytesPerSecond, size, byteRates),
             blocks,
             bytes,
@@ -99,22 +99,22 @@ export function StreamsPage ({ state }: { readonly state: State }): JSX.Element 
 export function streamColumns (
   { rates }: State,
   groups: readonly GroupRow[]
-): Record<'blocksPerSecond' | 'blocks' | 'bytes' | 'copies' | 'master' | 'groups', Column<StreamEntry>> {
+): Record<'recordsPerSecond' | 'blocks' | 'bytes' | 'copies' | 'master' | 'groups', Column<StreamEntry>> {
   const lagsOf = ({ parts }: StreamEntry): Map<string, number> => {
     const lags = new Map<string, number>()
-    for (const { group, lagBlocks } of groups.filter(({ of }) => parts.some(({ name }) => name === of))) {
-      lags.set(group, (lags.get(group) ?? 0) + lagBlocks)
+    for (const { group, lagRecords } of groups.filter(({ of }) => parts.some(({ name }) => name === of))) {
+      lags.set(group, (lags.get(group) ?? 0) + lagRecords)
     }
     return lags
   }
 
   return {
-    blocksPerSecond: rateColumn('Records/s', ({ blocksPerSecond }) => blocksPerSecond, count, rates),
+    recordsPerSecond: rateColumn('Records/s', ({ recordsPerSecond }) => recordsPerSecond, count, rates),
     blocks: {
-      title: 'Records',
+      title: 'Entries',
       isNumber: true,
-      value: entry => sizeOf(entry)?.blocks ?? 0,
-      cell: entry => sizeOf(entry) == null ? '' : count(sizeOf(entry)!.blocks)
+      value: entry => sizeOf(entry)?.entries ?? 0,
+      cell: entry => sizeOf(entry) == null ? '' : count(sizeOf(entry)!.entries)
     },
     bytes: {
       title: 'Size',
@@ -169,7 +169,7 @@ export function streamColumns (
       title: 'Groups',
       value: entry => -Math.max(-1, ...lagsOf(entry).values()),
       cell: entry =>
-        [...lagsOf(entry)].map(([group, lagBlocks]) => (
+        [...lagsOf(entry)].map(([group, lagRecords]) => (
           <a
             key={group}
             class='tag'
@@ -178,7 +178,7 @@ export function streamColumns (
             )}
           >
             {group}
-            {lagBlocks === 0 ? '' : <span class='quiet'>{' '}lag {count(lagBlocks)}</span>}
+            {lagRecords === 0 ? '' : <span class='quiet'>{' '}lag {count(lagRecords)}</span>}
           </a>
         ))
     }

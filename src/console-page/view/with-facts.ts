@@ -7,7 +7,7 @@ import type { NodeRow, StreamFacts, StreamRow } from '../worker/overview.js'
  */
 export function withFacts (row: StreamRow, facts: StreamFacts | undefined, nodes: readonly NodeRow[]): StreamRow {
   if (facts == null) {
-    return row.open?.number === 0 ? { ...row, size: { blocks: row.open.end, bytes: row.open.bytes } } : row
+    return row.open?.number === 0 ? { ...row, size: { entries: row.open.end, bytes: row.open.bytes } } : row
   }
   const { settings, locked } = facts
   const known = { ...row, facts, size: sizeOf(row, facts), wanted: settings.replication }
@@ -32,8 +32,8 @@ export function withFacts (row: StreamRow, facts: StreamFacts | undefined, nodes
 /**
  * Returns a stream's size: its size when the facts were read, plus what was appended to the open segment since then.
  */
-function sizeOf ({ open: now }: StreamRow, { blocks, bytes, open: then }: StreamFacts): StreamSize {
+function sizeOf ({ open: now }: StreamRow, { entries: blocks, bytes, open: then }: StreamFacts): StreamSize {
   return now == null || now.number !== then?.number || now.end < then.end
-    ? { blocks, bytes }
-    : { blocks: blocks + now.end - then.end, bytes: bytes + now.bytes - then.bytes }
+    ? { entries: blocks, bytes }
+    : { entries: blocks + now.end - then.end, bytes: bytes + now.bytes - then.bytes }
 }

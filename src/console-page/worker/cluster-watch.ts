@@ -171,8 +171,8 @@ export class ClusterWatch {
         { peerId, name, state, connected, health }
       ) => [peerId, name, state, connected, health == null]),
       overview.streams.map((
-        { name, copies, count, isForked, blocksPerSecond }
-      ) => [name, copies, isForked, blocksPerSecond == null, (count?.shortSegments ?? 0) > 0, count?.zoneMajority])
+        { name, copies, count, isForked, recordsPerSecond }
+      ) => [name, copies, isForked, recordsPerSecond == null, (count?.shortSegments ?? 0) > 0, count?.zoneMajority])
     ])
     this.#sent.isNewest = isDue || outline !== this.#sent.outline
     if (this.#sent.isNewest) {

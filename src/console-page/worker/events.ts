@@ -144,7 +144,7 @@ export class CatalogEvents {
     const { state } = catalog
     catalog.isConfirmed &&= markOf(batch) === 'verified'
     const mark = catalog.isConfirmed ? 'verified' : 'linked'
-    for (const { height, timestamp, data } of batch.blocks()) {
+    for (const { height, timestamp, data } of batch.records()) {
       // what isn't a valid command has no effect
       const command = await readCommand(data, cluster, connector.verify).catch(() => undefined)
       // the read for the previous page may have got further in the meantime

@@ -83,15 +83,15 @@ export function healthOf ({ values, everyMs }: Series): Health {
     return left === 0 ? undefined : { left, of, leftMs: left === of ? undefined : tookMs * left / (of - left) }
   }
 
-  const room = known('room_bytes')
+  const room = known('free_bytes')
   const trendMs = (room.length - 1) * everyMs
   const used = (room[0] ?? 0) - (room.at(-1) ?? 0)
   const syncs = known('sync_seconds', RECENT_MS).sort()
   const certificates = lastOfEach('kafka_certificate_left_seconds')
   const backupAges = lastOfEach('backup_age_seconds')
-  const copying = progress('copies_pending')
-  const copyingMs = run('copies_pending').length * everyMs
-  const copies = grown('copies_total', copyingMs)
+  const copying = progress('repairs_pending')
+  const copyingMs = run('repairs_pending').length * everyMs
+  const copies = grown('repairs_total', copyingMs)
 
   return {
     capacityBytes: last('capacity_bytes'),

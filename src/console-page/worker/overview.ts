@@ -57,7 +57,7 @@ export interface StreamRow {
   readonly id: string
   readonly end: number
   /** undefined until two reports can be compared */
-  readonly blocksPerSecond: number | undefined
+  readonly recordsPerSecond: number | undefined
   readonly bytesPerSecond: number | undefined
   /** the nodes that have the open segment, by peer id */
   readonly copies: Readonly<Record<string, CopyState>>
@@ -177,7 +177,7 @@ export function overviewOf (
   }).sort((a, b) => a.name < b.name ? -1 : 1)
 
   // the rate of a quiet stream is known only after a while, too
-  const isBusy = streams.some(({ id, blocksPerSecond }) => now.has(id) && blocksPerSecond !== 0)
+  const isBusy = streams.some(({ id, recordsPerSecond }) => now.has(id) && recordsPerSecond !== 0)
 
   return { nodes, streams, names, catalogEnd: newest?.catalogEnd ?? 0, isBusy, samples }
 }
@@ -207,7 +207,7 @@ function nodeRowsOf (
         connected: others.filter(({ nodes }) => nodes.some(node => node.peerId === peerId && node.connected)).length,
         others: others.length,
         startedAtMs: status?.startedAtMs,
-        freeBytes: status?.roomBytes,
+        freeBytes: status?.freeBytes,
         overloadedMs: status?.overloadedMs,
         build: status && { version: status.version, levelMax: status.levelMax, level: newest!.level },
         masters: shards.filter(({ role }) => role === 'master').length,
@@ -250,11 +250,11 @@ function withSample (earlier: readonly Sample[], sample: Sample): readonly Sampl
 function ratesOf (
   samples: readonly Sample[],
   before: StreamRow | undefined
-): Pick<StreamRow, 'blocksPerSecond' | 'bytesPerSecond'> {
+): Pick<StreamRow, 'recordsPerSecond' | 'bytesPerSecond'> {
   const first = samples[0]
   const last = samples.at(-1)
   if (first == null || last == null || last.atMs - first.atMs < FIRST_RATE_MS) {
-    return { blocksPerSecond: undefined, bytesPerSecond: undefined }
+    return { recordsPerSecond: undefined, bytesPerSecond: undefined }
   }
   const seconds = (last.atMs - first.atMs) / 1000
   // a new segment has a single sample, so the previous rate remains
@@ -262,7 +262,7 @@ function ratesOf (
   const inSegmentSeconds = (last.atMs - inSegment.atMs) / 1000
 
   return {
-    blocksPerSecond: Math.max(0, last.end - first.end) / seconds,
+    recordsPerSecond: Math.max(0, last.end - first.end) / seconds,
     bytesPerSecond: inSegmentSeconds === 0
       ? before?.bytesPerSecond
       : Math.max(0, last.bytes - inSegment.bytes) / inSegmentSeconds

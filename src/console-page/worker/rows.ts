@@ -1,11 +1,11 @@
 /** What the page shows of a block. */
 import { bytesEqual, fromText, toHex } from '../../chain/index.js'
-import { VerifiedBatch } from '../../client/read/block.js'
+import { VerifiedBatch } from '../../client/read/stream-record.js'
 import { preview } from '../value.js'
 import type { Search } from '../view/address.js'
-import type { RecordHeader, StreamRecord } from '../../chain/index.js'
+import type { RecordHeader, RecordParts } from '../../chain/index.js'
 import type { ReadBatch } from '../../client/read/survivor-batch.js'
-import type { StreamBlock } from '../../client/read/block.js'
+import type { StreamRecord } from '../../client/read/stream-record.js'
 import type { BlockDetail, BlockRow, Mark } from '../messages.js'
 
 /** bytes of a value that are shown unless the user asks for more */
@@ -14,7 +14,7 @@ const VALUE_BYTES = 16 * 1024
 const LISTED_HEADERS = 8
 const NOTHING = new Uint8Array(0)
 
-export function rowOf (block: StreamBlock, isRecord: boolean, mark: Mark): BlockRow {
+export function rowOf (block: StreamRecord, isRecord: boolean, mark: Mark): BlockRow {
   const { key, value, headers = [] } = contentOf(block, isRecord)
   // Ids and signatures would push the writer's own headers out of the row.
   const own = headers.filter(({ name }) => !name.startsWith('catenary-'))
@@ -35,7 +35,7 @@ export function rowOf (block: StreamBlock, isRecord: boolean, mark: Mark): Block
 }
 
 /** @param isWhole - include all of the value, however long */
-export function detailOf (block: StreamBlock, isRecord: boolean, mark: Mark, isWhole: boolean): BlockDetail {
+export function detailOf (block: StreamRecord, isRecord: boolean, mark: Mark, isWhole: boolean): BlockDetail {
   const { key, value = NOTHING, headers = [] } = contentOf(block, isRecord)
 
   return {
@@ -59,7 +59,7 @@ export function searchedHeaderOf ({ header }: Search): RecordHeader {
 }
 
 /** Returns a function that selects blocks by a header, and by the text in their key and their value in any case. */
-export function matcher (search: Search, isRecord: boolean): (block: StreamBlock) => boolean {
+export function matcher (search: Search, isRecord: boolean): (block: StreamRecord) => boolean {
   const { key, header, text } = search
   const wantedKey = key.toLowerCase()
   const wantedText = text.toLowerCase()
@@ -81,19 +81,19 @@ export function matcher (search: Search, isRecord: boolean): (block: StreamBlock
 }
 
 /** Yields the data blocks of a batch, including those whose data was erased. */
-export function blocksOf (batch: ReadBatch): Iterable<StreamBlock> {
-  return (batch instanceof VerifiedBatch ? new VerifiedBatch({ ...batch, withErased: true }) : batch).blocks()
+export function blocksOf (batch: ReadBatch): Iterable<StreamRecord> {
+  return (batch instanceof VerifiedBatch ? new VerifiedBatch({ ...batch, withErased: true }) : batch).records()
 }
 
-function contentOf (block: StreamBlock, isRecord: boolean): Partial<StreamRecord> {
+function contentOf (block: StreamRecord, isRecord: boolean): Partial<RecordParts> {
   if (block.isErased) {
     return {}
   }
 
-  return isRecord ? block.record() : { value: block.data }
+  return isRecord ? block.parts() : { value: block.data }
 }
 
-function absenceOf ({ isErased }: StreamBlock, value: Uint8Array | null | undefined): BlockRow['absent'] {
+function absenceOf ({ isErased }: StreamRecord, value: Uint8Array | null | undefined): BlockRow['absent'] {
   if (isErased) {
     return 'erased'
   }

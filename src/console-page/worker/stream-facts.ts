@@ -54,7 +54,7 @@ export class FactReader {
       open,
       // In a stream's first segment, the end that the nodes have reported already gives the stream's size. That saves a
       // request, which matters with thousands of small streams.
-      ...open?.number === 0 ? { blocks: open.end, bytes: open.bytes } : await stream.size(signal, open),
+      ...open?.number === 0 ? { entries: open.end, bytes: open.bytes } : await stream.size(signal, open),
       settings: open == null || open.number === 0
         ? stream.settings
         : (await stream.provenSegment(signal, open.number)).descriptor.settings,

@@ -1,7 +1,7 @@
 /** Reads a stream for the page: its newest blocks as they arrive, or those that the user searches for. */
 import { systemClock } from '../../base/clock.js'
 import { withTimeout } from '../../base/deadline.js'
-import { LostBlocksError, StreamUnavailableError, TrimmedError, UnconfirmedError } from '../../base/errors.js'
+import { LostRecordsError, StreamUnavailableError, TrimmedError, UnconfirmedError } from '../../base/errors.js'
 import { countWithoutGaps, decodeSeal, parseFrame, rangeBelow, SealReason, ownNameOf } from '../../chain/index.js'
 import {
   batchesOf,
@@ -13,7 +13,7 @@ import {
 } from './confirmed-or-linked.js'
 import { blocksOf, matcher, rowOf, searchedHeaderOf } from './rows.js'
 import { LIVE_ROWS_MAX, TailSample } from './tail-sample.js'
-import { VerifiedBatch } from '../../client/read/block.js'
+import { VerifiedBatch } from '../../client/read/stream-record.js'
 import { ANY_HORIZON } from '../../client/read/stream-reads.js'
 import { headerTerm } from '../../chain/records/selector.js'
 import { blocksOfPage, KeyFinder } from '../../client/read/key-finder.js'
@@ -23,7 +23,7 @@ import type { Recovery, Seal } from '../../chain/index.js'
 import type { Client } from '../../api/client.js'
 import type { ReadBatch } from '../../client/read/survivor-batch.js'
 import type { Partition, PartitionInfo } from '../../client/partition.js'
-import type { StreamBlock } from '../../client/read/block.js'
+import type { StreamRecord } from '../../client/read/stream-record.js'
 import type { Trust } from '../../client/validators.js'
 import type { Mark, StreamView } from '../messages.js'
 import type { Search } from '../view/address.js'
@@ -54,7 +54,7 @@ const SEALS_MS = 10_000
 
 interface Kept {
   readonly height: number
-  readonly block: StreamBlock
+  readonly block: StreamRecord
   readonly mark: Mark
 }
 
@@ -66,7 +66,7 @@ export interface WatchOptions {
   /** the number of partitions that the page reads, which share the requests for their segments @default 1 */
   readonly partitions?: number
   readonly onView: (view: StreamView) => void
-  /** called with the number of blocks that a majority has confirmed since the last call */
+  /** called with the number of records that a majority has confirmed since the last call */
   readonly onVerified: (blocks: number) => void
 }
 
@@ -183,7 +183,7 @@ export class StreamWatch {
       try {
         hasEnded = await this.#followConfirmed()
       } catch (err) {
-        if (err instanceof LostBlocksError) {
+        if (err instanceof LostRecordsError) {
           continue // with the newest blocks that remain
         }
         rethrowUnlessUnconfirmed(err)
@@ -256,7 +256,7 @@ export class StreamWatch {
   }
 
   /** Asks the nodes' indexes for the records with a header, so that the page reads no others. */
-  async #findIndexed (selector: Selector, start: string, isWanted: (block: StreamBlock) => boolean): Promise<void> {
+  async #findIndexed (selector: Selector, start: string, isWanted: (block: StreamRecord) => boolean): Promise<void> {
     const signal = this.#signal
     const newestFirst = !this.#isForward
     const query = { selector, limit: ROWS_MAX, newestFirst, fresh: false }
@@ -283,7 +283,7 @@ export class StreamWatch {
   }
 
   /** Searches from the end of the stream to its start, part by part. */
-  async #findBackward (isWanted: (block: StreamBlock) => boolean): Promise<void> {
+  async #findBackward (isWanted: (block: StreamRecord) => boolean): Promise<void> {
     let { end: until } = await endOf(this.#stream, this.#signal)
     /** the first height that isn't trimmed, as far as it is known */
     let start = 0
@@ -316,7 +316,7 @@ export class StreamWatch {
   }
 
   /** Adds the blocks of a batch that are wanted. */
-  #take (batch: ReadBatch, isWanted: (block: StreamBlock) => boolean): void {
+  #take (batch: ReadBatch, isWanted: (block: StreamRecord) => boolean): void {
     const mark = markOf(batch)
     if (mark === 'verified' && batch instanceof VerifiedBatch) {
       const { from, to, number, confirmedBy, shards } = batch
@@ -424,7 +424,7 @@ export class StreamWatch {
       end: this.#end,
       isEmpty: this.#isEmpty && rows.length === 0,
       verified: this.#verified,
-      blocksPerSecond: this.#rate(),
+      recordsPerSecond: this.#rate(),
       isSample: this.#sample.isSample,
       skipped: this.#skipped,
       search: this.#search

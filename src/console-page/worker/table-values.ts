@@ -9,7 +9,7 @@ import { rowOf } from './rows.js'
 import { keyTerm } from '../../chain/records/selector.js'
 import type { Stream } from '../../api/stream.js'
 import type { BlockRow, TableValues } from '../messages.js'
-import type { StreamBlock } from '../../client/read/block.js'
+import type { StreamRecord } from '../../client/read/stream-record.js'
 
 /**
  * The page lists a table only up to this size, because it has to read the whole table for that. In a larger table, it
@@ -74,9 +74,9 @@ async function listValues (
     for await (const change of new TableWatch(parts.all, { trust: undefined, prefix }).changes([], false, signal)) {
       hasChanged = true
       if (change.type === 'put') {
-        rows.set(keyOf(change.block), rowOf(change.block, true, 'verified'))
+        rows.set(keyOf(change.record), rowOf(change.record, true, 'verified'))
       } else if (change.type === 'delete') {
-        rows.delete(keyOf(change.block))
+        rows.delete(keyOf(change.record))
       } else {
         isReady = change.type === 'ready'
         if (isReady) {
@@ -98,6 +98,6 @@ async function listValues (
 }
 
 /** Returns the key of a table's record in hexadecimal digits, which sort like the bytes. */
-function keyOf (block: StreamBlock): string {
-  return toHex(block.record().key!)
+function keyOf (block: StreamRecord): string {
+  return toHex(block.parts().key!)
 }

@@ -315,7 +315,7 @@ async function checkLineage (target: string, name: string): Promise<void> {
   tell('running', 'Verifying both streams …')
   try {
     const { client } = await connected
-    const { blocks, notCheckable, erased } = await new PartHandle(
+    const { records: blocks, notCheckable, erased } = await new PartHandle(
       (await client.openStream(target, { signal })).parts,
       name
     )
@@ -339,7 +339,7 @@ async function verifyFile (name: string, file: Uint8Array): Promise<void> {
   let reason: string | undefined
   try {
     for await (const proven of verifyProofFiles([file], verifySignature)) {
-      const [first] = proven.blocks
+      const [first] = proven.records
       if (result.stream === '') {
         result.stream = proven.stream
         result.from = proven.from
@@ -349,7 +349,7 @@ async function verifyFile (name: string, file: Uint8Array): Promise<void> {
         result.preview = preview(value ?? new Uint8Array(0))
       }
       result.to = proven.to
-      result.records += proven.blocks.length
+      result.records += proven.records.length
       result.erased += proven.erased.length
       result.leftOut += proven.leftOut.length
     }

@@ -170,7 +170,7 @@ async function addRun (
   const first = await firstState(folder, genesisBytes)
   const salvaged = await salvage(cluster, genesisBytes)
   if (salvaged.holes != null) {
-    throw noCatalog(`its block at height ${salvaged.holes[0]![0]}`)
+    throw noCatalog(`its record at height ${salvaged.holes[0]![0]}`)
   }
   const { name, ...lists } = first.genesis.descriptor.settings
   const catalog = { name, ...salvaged, settings: { ...lists, ...salvaged.settings } }

@@ -51,7 +51,7 @@ export interface VerifiedBackup {
   readonly bytes: number
   /** names of the streams that were unavailable, and aren't in the run */
   readonly missing: readonly string[]
-  /** the blocks that the run lacks, because no node had them */
+  /** the records that the run lacks, because no node had them */
   readonly holes: readonly BackupHole[]
   /**
    * names of the streams whose last records no majority has signed, because they come from the files of stopped nodes.
@@ -65,8 +65,8 @@ export interface VerifiedBackup {
 }
 
 /**
- * Verifies a backup without a cluster: the checksum of the manifest, every block's hash, and the signatures of each
- * segment's shards for its seal and for the stream's end. If a standby deletes the newest run and some of its files
+ * Verifies a backup without a cluster: the checksum of the manifest, every record's hash, and the signatures of each
+ * segment's copies for its seal and for the stream's end. If a standby deletes the newest run and some of its files
  * meanwhile, the affected streams are verified in the run that has replaced it.
  *
  * @throws {InvalidBackupError} if the directory contains no backup, or the manifest is damaged

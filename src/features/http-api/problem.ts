@@ -19,7 +19,7 @@ const STATUS_BY_NAME: Readonly<Record<string, number>> = {
   UpgradeNeededError: 409,
   CompactedError: 410,
   ErasedError: 410,
-  LostBlocksError: 410,
+  LostRecordsError: 410,
   MissedDeletesError: 410,
   TrimmedError: 410,
   TooLargeError: 413,

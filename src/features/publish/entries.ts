@@ -38,7 +38,7 @@ export async function addEntries (
           !bytesEqual(first === 0 ? frame.prevHash : frame.hashOf(first - 1), builder.lastEntry))
       ) {
         throw new InvalidLogError(
-          `the block of stream ${stream.id} at height ${
+          `the record of stream ${stream.id} at height ${
             builder.size + offset
           } does not follow its last entry. It belongs to another stream`
         )

@@ -10,7 +10,7 @@ import {
   toBase64,
   toText
 } from '../../chain/index.js'
-import { BlockNotFoundError, InvalidLogError, NotPublishedYetError } from '../../base/errors.js'
+import { RecordNotFoundError, InvalidLogError, NotPublishedYetError } from '../../base/errors.js'
 import { abortSignal, custom, objectWith, Options } from '../../base/options.js'
 import { formatCheckpoint, LOG_KEY, parseNoteKey } from './checkpoint.js'
 import { logAt } from './log-files.js'
@@ -45,9 +45,9 @@ const LOG_OPTIONS = new Options(
 const files = objectWith<Pick<LogFiles, 'read'>>('the files of a log', 'read')
 
 /** A record and its proof. */
-export interface LoggedBlock {
+export interface LoggedRecord {
   readonly height: Height
-  /** the block's data; in a stream of records, the value */
+  /** the record's data; in a stream of records, the value */
   readonly data: Uint8Array
   /** the text of a `.tlog-proof` file (c2sp.org/tlog-proof) */
   readonly proof: string
@@ -76,19 +76,19 @@ export async function openLog ({ log, signal }: LogOptions): Promise<OpenedLog> 
 }
 
 /**
- * Returns a block's data, and a proof that a published log contains it, which others can verify with their own tools.
+ * Returns a record's data, and a proof that a published log contains it, which others can verify with their own tools.
  * The proof is verified before it is returned.
  *
  * @param block - its token or height
- * @throws {NotPublishedYetError} if the log's checkpoint doesn't include the block
+ * @throws {NotPublishedYetError} if the log's checkpoint doesn't include the record
  * @throws {InvalidLogError} if the log is invalid, or doesn't belong to the stream
- * @throws {BlockNotFoundError} {@link TrimmedError} if the stream has no such data block, or no longer has it
+ * @throws {RecordNotFoundError} {@link TrimmedError} if the stream has no such record, or no longer has it
  */
 export async function proveInLog (
   handle: StreamHandle,
   block: string | Height,
   options: LogOptions
-): Promise<LoggedBlock> {
+): Promise<LoggedRecord> {
   const stream = partsOf(handle, 'proveInLog: the stream').single('A transparency log')
   const { log, signal } = LOG_OPTIONS.of(options)
   const height = typeof block === 'number' ? block : (await stream.fetch(block, { signal })).height
@@ -102,7 +102,7 @@ export async function proveInLog (
   const path = await new TileTree(async path => await files.read(path), checkpoint.size).inclusion(index)
   const root = rootOfPath(entry, index, checkpoint.size, path)
   if (root == null || !bytesEqual(root, checkpoint.root)) {
-    throw new InvalidLogError(`it does not have the block of stream ${stream.id} at height ${height}`)
+    throw new InvalidLogError(`it does not have the record of stream ${stream.id} at height ${height}`)
   }
   const lines = [
     'c2sp.org/tlog-proof@v1',
@@ -148,5 +148,5 @@ async function readBlock (
     }
   }
 
-  throw new BlockNotFoundError(`${height}`)
+  throw new RecordNotFoundError(`${height}`)
 }

@@ -140,14 +140,14 @@ interface Publication {
 }
 
 /**
- * Publishes a stream as a transparency log: the entries are the hashes of its blocks, in order. Continues an existing
- * log, and only includes blocks that a majority of their shards has certified. It ends when the stream is locked and
+ * Publishes a stream as a transparency log: the entries are the hashes of its records, in order. Continues an existing
+ * log, and only includes records that a majority of their copies has certified. It ends when the stream is locked and
  * completely published, when the signal aborts or, with `once`, at the stream's end. It resolves with the log's newest
- * checkpoint, or undefined if the stream has no blocks.
+ * checkpoint, or undefined if the stream has no records.
  *
  * @throws {InvalidLogError} if the files belong to another stream, origin or key, or are damaged
  * @throws {RecoveryNotAcceptedError} if the stream has a new recovery whose id isn't in `recoveries`
- * @throws {TrimmedError} if the stream's next block was deleted before it was published
+ * @throws {TrimmedError} if the stream's next record was deleted before it was published
  * @throws {InvalidArgumentError} if an option is invalid, or the stream has the durability `interval`
  */
 export async function publish (handle: StreamHandle, options: PublishOptions): Promise<Checkpoint | undefined> {
@@ -234,7 +234,7 @@ function checkPublishable (stream: Partition): void {
   }
   if ((stream.settings.compact?.minLagMs ?? Infinity) < COMPACT_LAG_MS) {
     throw new InvalidArgumentError(
-      `publish: ${stream.name} could be compacted before its blocks are published. First run: catenary stream alter ${stream.name} --min-lag 1h`
+      `publish: ${stream.name} could be compacted before its records are published. First run: catenary stream alter ${stream.name} --min-lag 1h`
     )
   }
 }
@@ -288,7 +288,7 @@ async function extend (
   const from = heightAfter(logged, builder.size)
   if (added.length === 0 && from > end) {
     throw new InvalidLogError(
-      `it has ${formatCount(from, 'block')}, and stream ${stream.id} has ${end}. It belongs to another stream`
+      `it has ${formatCount(from, 'record')}, and stream ${stream.id} has ${end}. It belongs to another stream`
     )
   }
 
@@ -316,7 +316,7 @@ async function extend (
   await addEntries(stream, builder, { ...adding, from: heightAfter(all, builder.size), until: receipt.end })
   if (!bytesEqual(builder.lastEntry!, receipt.hash)) {
     throw new InvalidLogError(
-      `its last block is not that of stream ${stream.id} at height ${receipt.end - 1}. It belongs to another stream`
+      `its last record is not that of stream ${stream.id} at height ${receipt.end - 1}. It belongs to another stream`
     )
   }
   if (builder.size === previous?.size && !isRenewal) {

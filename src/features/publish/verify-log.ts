@@ -17,16 +17,18 @@ export interface VerifiedLog {
   readonly origin: string
   /** the key that signed the log's checkpoint. It is read from the log's own files */
   readonly key: string
-  /** number of blocks in the log */
+  /** number of records in the log */
   readonly size: number
-  /** the first height whose block was compared with the log. Earlier blocks were trimmed */
+  /** the first height whose record was compared with the log. Earlier records were trimmed */
   readonly from: Height
-  /** the number of entries that couldn't be compared with their blocks, because a recovery has cut those blocks off */
+  /**
+   * the number of entries that couldn't be compared with their records, because a recovery has cut those records off
+   */
   readonly lost: number
 }
 
 /**
- * Verifies that a published log contains the hashes of all blocks of this stream, up to the log's checkpoint, and
+ * Verifies that a published log contains the hashes of all records of this stream, up to the log's checkpoint, and
  * nothing else, except for the entries that it counts as lost.
  *
  * @throws {InvalidLogError} if it doesn't
@@ -65,12 +67,12 @@ export async function verifyLog (handle: StreamHandle, options: LogOptions): Pro
       onFull
     })
     if (builder.size < span.index + span.to - span.from) {
-      throw new InvalidLogError(`it has ${formatCount(size, 'block')}, and stream ${stream.id} has ${builder.size}`)
+      throw new InvalidLogError(`it has ${formatCount(size, 'record')}, and stream ${stream.id} has ${builder.size}`)
     }
   }
   await addStored(builder, read, { until: size, size, onFull })
   if (!bytesEqual(await builder.root(), root)) {
-    throw new InvalidLogError(`its entries are not the blocks of stream ${stream.id}`)
+    throw new InvalidLogError(`its entries are not the records of stream ${stream.id}`)
   }
 
   return {

@@ -46,7 +46,7 @@ function rulesOf (service: NodeTransactionService): StreamRules {
         // of unfinished transactions have to be written first.
         await service.drain(stream)
       } else if (
-        ['compact', 'segmentBytes', 'blockBytesMax', 'keyIndex', 'placedKeys'].some(setting => setting in change)
+        ['compact', 'segmentBytes', 'recordBytesMax', 'keyIndex', 'placedKeys'].some(setting => setting in change)
       ) {
         await service.formatChanged(stream)
       }

@@ -99,11 +99,11 @@ export function addressesOfCell (
  * @throws {InvalidArgumentError} if one is taken, or if the ranges of two options overlap
  */
 export async function checkCellPorts (
-  options: Addresses & Pick<NodeOptions, 'http' | 'console'>,
+  options: Addresses & Pick<NodeOptions, 'metrics' | 'console'>,
   cells: readonly number[]
 ): Promise<void> {
   const used = portsOf(options, 0)
-  for (const flag of ['http', 'console'] as const) {
+  for (const flag of ['metrics', 'console'] as const) {
     if (options[flag] != null) {
       used.push({ ...httpEndpoint(options[flag]), flag, cell: 0 })
     }

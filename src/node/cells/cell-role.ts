@@ -6,7 +6,7 @@ import type { NodeRuntime } from '../runtime.js'
 import type { NodeOptions } from '../start/options.js'
 
 export interface CellHealth extends Pick<HttpOptions, 'unready' | 'unlive'> {
-  /** undefined without the option `http` */
+  /** undefined without the option `metrics` */
   readonly metrics: MetricsSource | undefined
 }
 

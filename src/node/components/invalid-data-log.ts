@@ -24,7 +24,7 @@ export class InvalidDataLog {
     this.#options = options
     options.meter.total(
       'catenary_invalid_data_total',
-      'Answers of another node that failed verification, or that a majority of the shards contradicted',
+      'Answers of another node that failed verification, or that a majority of the copies contradicted',
       () => new Map(this.#counts),
       'sender'
     )

@@ -1,5 +1,5 @@
 import {
-  BlockNotFoundError,
+  RecordNotFoundError,
   CorruptSegmentError,
   NotAllowedError,
   NotRestoredError,
@@ -271,7 +271,7 @@ export class NodeDirectoryService implements DirectoryService {
       throw new StreamUnavailableError(stream, [])
     }
     if (store.header.stream !== stream || height < baseHeight || isBeyond) {
-      throw new BlockNotFoundError(`${segment} at height ${height}`)
+      throw new RecordNotFoundError(`${segment} at height ${height}`)
     }
 
     // a proof with the shards' own receipt is valid without accepting the recovery

@@ -3,7 +3,7 @@
  * recorded.
  */
 import { bytesEqual } from '../../chain/index.js'
-import { BlockNotFoundError, NotErasableError, TrimmedError } from '../../base/errors.js'
+import { RecordNotFoundError, NotErasableError, TrimmedError } from '../../base/errors.js'
 import type { HeightRange } from '../../chain/index.js'
 import type { Partition } from '../../client/partition.js'
 import type { ProvenChain } from '../../client/admin/erasures.js'
@@ -42,14 +42,14 @@ async function checkInChain (
     if (err instanceof TrimmedError && lastHash.length > 0) {
       return undefined // it was trimmed after the requester had found it, and no other block can take its height
     }
-    throw err instanceof BlockNotFoundError || err instanceof TrimmedError
-      ? new NotErasableError(last, err instanceof TrimmedError ? 'it was trimmed' : 'there is no such block')
+    throw err instanceof RecordNotFoundError || err instanceof TrimmedError
+      ? new NotErasableError(last, err instanceof TrimmedError ? 'it was trimmed' : 'there is no such record')
       : err
   })
   if (lastSegment != null && lastHash.length > 0) {
     const hash = await hashAt(last, signal)
     if (hash == null || !bytesEqual(hash, lastHash)) {
-      throw new NotErasableError(last, 'another block has taken its height after a power failure')
+      throw new NotErasableError(last, 'another record has taken its height after a power failure')
     }
   }
 
@@ -60,7 +60,7 @@ async function checkInChain (
     for (let height = Math.max(from, checked); height < to; height = checked) {
       const { segment, end } = await context.proven.containing(context, height, newest, signal)
       if (segment.descriptor.settings.erasable !== true) {
-        throw new NotErasableError(height, "the stream's settings didn't allow it when the block was written")
+        throw new NotErasableError(height, "the stream's settings didn't allow it when the record was written")
       }
       checked = end
     }

@@ -96,7 +96,7 @@ interface CachedRange extends ProducerRange {
 export class SearchingError extends BusyError {
   /** @param ended - resolves when the search has ended, so that the append can be repeated */
   constructor (stream: StreamId, readonly ended: Promise<void>) {
-    super(`The master of ${stream} is still looking for the earlier blocks of this producer`, BUSY_MS)
+    super(`The master of ${stream} is still looking for the earlier records of this producer`, BUSY_MS)
   }
 }
 

@@ -142,7 +142,7 @@ export function heightAfter (frame: Frame): Height {
 function checkFollows (last: Frame | undefined, frame: Frame): Frame {
   const reason = last == null ? undefined : follows(frame, heightAfter(last), last.lastHash, last.timestamp)
   if (reason != null) {
-    throw new ProtocolError(`the frame at height ${frame.height}: ${reason}`)
+    throw new ProtocolError(`the batch at height ${frame.height}: ${reason}`)
   }
 
   return frame

@@ -130,7 +130,7 @@ export class NodeStatusReader {
           ...place.host == null ? {} : { host: place.host, cell: place.cell }
         }
       }),
-      roomBytes: storage.roomBytes,
+      freeBytes: storage.roomBytes,
       catalogEnd: catalog.state.end,
       nowMicros,
       sealed: this.#options.sealedSegments.held.served.length,
@@ -183,7 +183,7 @@ export class NodeStatusReader {
         lastTimestamp: owner.lastTimestamp,
         reason: owner.status.doubt == null
           ? shortageOf(shardReplacer.shortage(owner))
-          : 'in doubt: it may have lost its last writes, and waits for the other shards'
+          : 'in doubt: it may have lost its last writes, and waits for the other copies'
       }
     }
   }
@@ -229,5 +229,5 @@ function ticketsOf (state: CatalogState, at: Timestamp): TicketSeen[] {
 function shortageOf (shortage: Shortage | undefined): string | undefined {
   return shortage == null
     ? undefined
-    : [`${shortage.present} of ${formatCount(shortage.wanted, 'shard')}`, ...shortage.missing].join('; ')
+    : [`${shortage.present} of ${formatCount(shortage.wanted, 'copy', 'copies')}`, ...shortage.missing].join('; ')
 }

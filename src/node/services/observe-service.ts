@@ -195,10 +195,10 @@ export class NodeObserveService extends Job implements ObserveService {
       this.#gone = []
       this.#generation++
     }
-    const { nodes, roomBytes, sealed, forks, catalogEnd } = this.#status.readWithoutShards(self)
+    const { nodes, freeBytes, sealed, forks, catalogEnd } = this.#status.readWithoutShards(self)
     const rest = {
       state: JSON.stringify([nodes, forks.length, catalogEnd]),
-      progress: `${Math.round(roomBytes / ROOM_STEP_BYTES)} ${sealed}`
+      progress: `${Math.round(freeBytes / ROOM_STEP_BYTES)} ${sealed}`
     }
     if (hasChanged || rest.state !== this.#rest.state) {
       this.#stateRevision = revision

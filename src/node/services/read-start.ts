@@ -1,5 +1,5 @@
 import {
-  BlockNotFoundError,
+  RecordNotFoundError,
   InvalidArgumentError,
   NotKnownYetError,
   NotMasterError,
@@ -67,7 +67,7 @@ export class ReadStart {
   async #segmentOf ({ stream, from }: ReadRequest): Promise<SegmentId> {
     const { segments, sealHistory, catalog, catalogStream } = this.#options
     if (from.type === 'block') {
-      throw new InvalidArgumentError('A block is read by its token: the segment is missing')
+      throw new InvalidArgumentError('A record is read by its token: the segment is missing')
     }
 
     if (from.type === 'height' && from.height < (segments.firstKept(stream)?.height ?? 0)) {
@@ -189,7 +189,7 @@ export class ReadStart {
         if (
           from.height < descriptor.baseHeight || (sealed && from.height > commitEnd && this.#isLast(stream, segment))
         ) {
-          throw new BlockNotFoundError(`height ${from.height}`)
+          throw new RecordNotFoundError(`height ${from.height}`)
         }
         if (sealed && from.height > commitEnd) {
           throw new UnknownSegmentError(`of stream ${stream} with height ${from.height}`)
@@ -214,7 +214,7 @@ export class ReadStart {
    * Like `#startOf`, for a block that this shard doesn't know to be committed. Only a sealed segment or a master
    * confirmed by a majority can prove that the block doesn't exist.
    *
-   * @throws {BlockNotFoundError} {@link NotKnownYetError}
+   * @throws {RecordNotFoundError} {@link NotKnownYetError}
    */
   async #confirmedStart (
     segment: SegmentId,
@@ -233,7 +233,7 @@ export class ReadStart {
       )
     }
     if (height == null) {
-      throw new BlockNotFoundError('the token given')
+      throw new RecordNotFoundError('the token given')
     }
 
     return height

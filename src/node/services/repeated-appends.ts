@@ -131,7 +131,7 @@ export class RepeatedAppends {
     this.#walks.set(stream, turns)
     if (turns.size + turns.pending >= WALKS_MAX) {
       throw new BusyError(
-        `${WALKS_MAX} producers of ${stream} are already waiting for the positions of repeated blocks`,
+        `${WALKS_MAX} producers of ${stream} are already waiting for the positions of repeated records`,
         BUSY_MS
       )
     }
@@ -166,7 +166,7 @@ export class RepeatedAppends {
       if (clock.nowMs() - startedMs > WALK_MS_MAX) {
         note(at, lowest, false)
         throw new BusyError(
-          `could not find a repeated block in the last ${formatCount(height - at, 'block')} of ${stream} within ${
+          `could not find a repeated record in the last ${formatCount(height - at, 'record')} of ${stream} within ${
             WALK_MS_MAX / 1000
           } s`
         )

@@ -6,12 +6,12 @@ import {
   decodeSealFrame,
   descriptorBytesMax,
   encodeDescriptor,
-  frameBytesMax,
+  batchBytesMax,
   SealReason,
   SHARD_BYTES_MAX
 } from '../../chain/index.js'
 import { trimmedTo } from '../../actors/maintenance/trimmer.js'
-import { BlockNotFoundError, BusyError, InvalidDescriptorError } from '../../base/errors.js'
+import { RecordNotFoundError, BusyError, InvalidDescriptorError } from '../../base/errors.js'
 import { hasChange, withChange } from '../../protocols/admin/settings-change.js'
 import type { Descriptor, Height, Seal, Settings } from '../../chain/index.js'
 import type { SealHistory } from '../../actors/sealed/seal-history.js'
@@ -58,7 +58,7 @@ export async function changeSettings (
  *
  * @param owner - the master of the stream's open segment
  * @param request - as for `changeSettings`
- * @throws {BlockNotFoundError} as `checkTrim` does
+ * @throws {RecordNotFoundError} as `checkTrim` does
  * @throws {BusyError} as for `changeSettings`
  */
 export async function trimBefore (
@@ -96,11 +96,11 @@ export async function lock (owner: SegmentOwner, request: Uint8Array | undefined
   sealOf(owner, SealReason.locked)
 }
 
-/** @throws {BlockNotFoundError} for a height after the end, which could trim more than intended */
+/** @throws {RecordNotFoundError} for a height after the end, which could trim more than intended */
 export async function checkTrim (owner: SegmentOwner, before: Height): Promise<void> {
   if (before > owner.store.end) {
     await owner.confirm(CONFIRM_TIMEOUT_MS) // a replaced master lacks the newest blocks
-    throw new BlockNotFoundError(`height ${before}`)
+    throw new RecordNotFoundError(`height ${before}`)
   }
 }
 
@@ -137,17 +137,17 @@ function sealOf (owner: SegmentOwner, reason: SealReason): Seal {
 export function changedSettings (descriptor: Descriptor, change: SettingsChange): Settings {
   const settings = withChange(descriptor.settings, change)
   checkNewSettings(settings)
-  const before = frameBytesMax(descriptor)
-  const after = frameBytesMax({ capacity: settings.segmentBytes, settings })
+  const before = batchBytesMax(descriptor)
+  const after = batchBytesMax({ capacity: settings.segmentBytes, settings })
   if (after < before) {
     throw new InvalidDescriptorError(
-      `frames would shrink from ${before} to ${after} bytes, but writers may still send larger ones. Choose a larger segmentBytes or frameBytesMax`
+      `batches would shrink from ${before} to ${after} bytes, but writers may still send larger ones. Choose a larger segmentBytes or batchBytesMax`
     )
   }
-  const { blockBytesMax = 0 } = descriptor.settings
-  if ((settings.blockBytesMax ?? 0) < blockBytesMax) {
+  const { recordBytesMax = 0 } = descriptor.settings
+  if ((settings.recordBytesMax ?? 0) < recordBytesMax) {
     throw new InvalidDescriptorError(
-      `blockBytesMax can't be reduced from ${blockBytesMax} bytes, because the stream and its writers may have such blocks`
+      `recordBytesMax can't be reduced from ${recordBytesMax} bytes, because the stream and its writers may have such records`
     )
   }
 

@@ -19,7 +19,7 @@ import {
   encodeStreamsNamed,
   firstCapacity,
   FRAME_HEADER_BYTES,
-  frameBytesMax,
+  batchBytesMax,
   isHashId,
   kindOf,
   majority,
@@ -546,8 +546,8 @@ function checkFits (descriptor: Descriptor): void {
       `a descriptor of ${bytes} bytes needs a segment of at least ${bytes * DESCRIPTOR_PART_OF_SEGMENT} bytes`
     )
   }
-  if (frameBytesMax(descriptor) < FRAME_HEADER_BYTES + 8) {
-    throw new InvalidDescriptorError('the segment is too small for a frame')
+  if (batchBytesMax(descriptor) < FRAME_HEADER_BYTES + 8) {
+    throw new InvalidDescriptorError('the segment is too small for a batch')
   }
 }
 

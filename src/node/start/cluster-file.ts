@@ -215,7 +215,7 @@ export function clusterOf (
       name: CATALOG_NAME,
       replication: replication ?? shards.length,
       segmentBytes: CATALOG_SEGMENT_BYTES,
-      frameBytesMax: FRAME_BYTES_MAX,
+      batchBytesMax: FRAME_BYTES_MAX,
       durability: 'sync' as const,
       writers: peers,
       readers: [],

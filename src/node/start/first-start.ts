@@ -63,7 +63,7 @@ export interface FirstStartOptions extends PlaceOptions, FirstPeersOptions {
    */
   readonly newDirectory?: boolean
   /** as for a node; while it waits, the node is alive and not ready @default none */
-  readonly http?: string
+  readonly metrics?: string
   /** ends the wait */
   readonly signal?: AbortSignal
   readonly onLog?: LogSink
@@ -78,7 +78,7 @@ const FIRST_START = new Options(
     founders: listOf(nodeName).or([]),
     operators: listOf(peer).or([]),
     newDirectory: flag.or(false),
-    http: text(HTTP_ADDRESS_LENGTH_MAX),
+    metrics: text(HTTP_ADDRESS_LENGTH_MAX),
     signal: abortSignal,
     onLog: callback<LogSink>()
   } satisfies OptionTable<FirstStartOptions>
@@ -110,7 +110,7 @@ interface Newcomer extends Pick<FirstStartOptions, 'announce' | 'etcd' | 'source
 export async function startTogether (folder: string, options: FirstStartOptions): Promise<ClusterFile> {
   const checked = FIRST_START.of(options)
   const { listen, announce, zone, sources, joinSecret, etcd, name = hostname(), founders, operators } = checked
-  const { newDirectory, http, signal, onLog } = checked
+  const { newDirectory, metrics, signal, onLog } = checked
   const file = join(folder, CLUSTER_FILE)
   if (await exists(file)) {
     return await inZone(folder, await readClusterFile(file), zone)
@@ -133,10 +133,10 @@ export async function startTogether (folder: string, options: FirstStartOptions)
   const log = partLogger('first start', onLog)
   const waiting = { for: 'others' }
   // the node is alive as long as it waits, whatever the reason
-  const endpoint = http == null
+  const endpoint = metrics == null
     ? undefined
     : new HttpEndpoint({
-      ...parseHttpAddress(http),
+      ...parseHttpAddress(metrics),
       metrics: new (await import('../../observe/prometheus.js')).PrometheusMeter(),
       unready: () => [`it has no cluster yet, and waits for ${waiting.for}`],
       unstoppable: () => []

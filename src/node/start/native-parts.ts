@@ -7,7 +7,7 @@ import type { MapKind } from '../../storage/disk/maps.js'
 export interface NativeParts {
   /** how segment files are read: `reads` copies the data, the other kinds map the files */
   readonly maps: MapKind
-  /** how blocks are hashed */
+  /** how records are hashed */
   readonly chain: 'native' | 'JavaScript'
   /** how a full segment's index is built: native code runs off the main thread, JavaScript on it */
   readonly index: 'native' | 'JavaScript'

@@ -13,7 +13,7 @@ export function describeObstacle ({ reason, stream, number, nodes }: StopObstacl
       return `${segment} would lose its last available copy: ${those} away or without a copy`
     case 'no-majority':
       return nodes.length === 0
-        ? `${segment} has no master, or too few shards`
+        ? `${segment} has no master, or too few copies`
         : `${segment} would have no majority: ${those} away or behind`
   }
 }

@@ -24,7 +24,7 @@ export function failedConditionsIn (err: FailedConditionsError, count: number): 
     errors.set(index, decodeError(failure))
   }
   if (errors.size === 0 || [...errors.keys()].some(index => index < 0 || index >= count)) {
-    throw new ProtocolError("The master has reported failed conditions that the frame doesn't have")
+    throw new ProtocolError("The master has reported failed conditions that the batch doesn't have")
   }
 
   return errors

@@ -20,7 +20,7 @@ export function repeatsIn (err: RepeatedIdsError, count: number): Map<number, Re
   const { repeats } = RepeatedIds.decode(fromBase64(err.repeats))
   const fits = ({ index, first, earlier }: RepeatedId): boolean => index < count && (first != null || earlier < index)
   if (repeats.length === 0 || !repeats.every(fits)) {
-    throw new ProtocolError("The master has reported repeated ids that the frame doesn't have")
+    throw new ProtocolError("The master has reported repeated ids that the batch doesn't have")
   }
 
   return new Map(repeats.map(repeat => [repeat.index, repeat]))

@@ -53,7 +53,7 @@ export class Reservations {
     await this.sweep()
   }
 
-  /** @throws {NoRoomError | StorageError} */
+  /** @throws {NoSpaceError | StorageError} */
   async reserve (reservation: Reservation): Promise<void> {
     await this.sweep()
     const { stream, number, nonce, capacity, expiresAtMs, comingBytes } = reservation

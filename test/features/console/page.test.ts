@@ -153,7 +153,7 @@ describe("the console's page", () => {
         level: 1,
         nowMicros: atMs * 1000,
         nodes: members,
-        roomBytes: 1,
+        freeBytes: 1,
         sealed: 0,
         shards: [{ ...shard, role, commitEnd: end }],
         forks: []
@@ -175,9 +175,9 @@ describe("the console's page", () => {
       end: 10,
       copies: { a: 'master', b: 'copy' }
     }])
-    expect(now.streams[0]).to.deep.include({ end: 30, blocksPerSecond: 10, copies: { a: 'master', b: 'unreachable' } })
+    expect(now.streams[0]).to.deep.include({ end: 30, recordsPerSecond: 10, copies: { a: 'master', b: 'unreachable' } })
     const recovered = overviewOf([report('a', 'master', 8e9, 5_000)], summaries, now)
-    expect(recovered.streams[0]!.blocksPerSecond, 'the gap of a recovery has no blocks').to.equal(undefined)
+    expect(recovered.streams[0]!.recordsPerSecond, 'the gap of a recovery has no records').to.equal(undefined)
     const status = report('a', 'master', 30).status!
     const nodes = [{ ...members[0]!, name: 'node-10' }, { ...members[1]!, name: 'node-2' }]
     const both = [{ peerId: 'a', addresses: [], status: { ...status, nodes } }, report('b', 'follower', 30)]
@@ -190,9 +190,9 @@ describe("the console's page", () => {
 
   it('counts blocks instead of heights, and finds nothing wrong with a locked stream', () => {
     const nodes = ['a', 'b'].map(peerId => ({ peerId, state: 'up' }) as NodeRow)
-    const row = { name: 'orders', end: 0, copies: {}, wanted: 3, blocksPerSecond: 0 } as StreamRow
+    const row = { name: 'orders', end: 0, copies: {}, wanted: 3, recordsPerSecond: 0 } as StreamRow
     const open = { number: 4, end: 8e9, bytes: 10 }
-    const facts = { blocks: 200, bytes: 5_000, open, settings: { replication: 2 } } as StreamFacts
+    const facts = { entries: 200, bytes: 5_000, open, settings: { replication: 2 } } as StreamFacts
     const sizeAt = (now: StreamRow['open']): unknown => withFacts({ ...row, open: now }, facts, nodes).size
     const locked = (holders: string[], isArchived: boolean): StreamRow =>
       withFacts(row, { ...facts, open: undefined, locked: { end: 9, nodes: holders, isArchived } }, nodes)
@@ -223,7 +223,7 @@ describe("the console's page", () => {
       name,
       id: name,
       end: 1,
-      blocksPerSecond: 0,
+      recordsPerSecond: 0,
       bytesPerSecond: 0,
       copies,
       wanted: 2,
@@ -312,7 +312,7 @@ describe("the console's page", () => {
       ...problemsIn([node('a'), node('b', { state: 'unreachable' })], [], [])
     ]
     expect(found.map(({ title, runbook }) => [title, runbook])).to.deep.equal([
-      ['Node …a has committed records that the other nodes have lost.', 'CatenaryBlocksLost'],
+      ['Node …a has committed records that the other nodes have lost.', 'CatenaryRecordsLost'],
       ['Node …a has received invalid data within the last hour.', 'CatenaryInvalidData'],
       ['Node …a lacks 2 segments.', 'CatenarySegmentsMissing'],
       ['Node …a has found 2 damaged segments in the archive.', 'CatenaryArchiveDamaged'],
@@ -328,19 +328,19 @@ describe("the console's page", () => {
       ['Node …a needs a new certificate for Kafka clients.', 'CatenaryCertificateExpires'],
       ['Node …a may not write to the archive.', 'CatenaryArchiveNotClaimed'],
       ['Node …a has segments that wait for the archive.', 'CatenaryArchiveBehind'],
-      ['Node …b is running out of disk space.', 'CatenaryRoomLow'],
-      ['Node …c is running out of disk space.', 'CatenaryRoomLow'],
+      ['Node …b is running out of disk space.', 'CatenaryDiskSpaceLow'],
+      ['Node …c is running out of disk space.', 'CatenaryDiskSpaceLow'],
       ['An unusual erasure was requested within the last 24 hours.', 'CatenaryErasureUnusual'],
       ["An erasure isn't done after 21 days.", 'CatenaryErasureUnfinished'],
       ['The catalog is near one of its limits.', 'CatenaryCatalogLimitNear'],
       ['An upgrade is unfinished.', 'CatenaryUpgradeUnfinished'],
       ['The last backup is 37 h old.', 'CatenaryBackupOld'],
       ['Pipeline copy to archive has stopped.', 'CatenaryPipelineStopped'],
-      ['Node …a is running out of disk space.', 'CatenaryRoomLow'],
+      ['Node …a is running out of disk space.', 'CatenaryDiskSpaceLow'],
       ['Stream forked is forked.', 'CatenaryForkedStream'],
       ['Stream masterless has no master.', 'CatenaryQuorumLost'],
-      ['Stream damaged has a damaged copy.', 'CatenaryShardQuarantined'],
-      ['Stream single has too few copies.', 'CatenaryShortOfShards'],
+      ['Stream damaged has a damaged copy.', 'CatenaryCopyQuarantined'],
+      ['Stream single has too few copies.', 'CatenaryOpenSegmentShort'],
       ['Stream raised has segments with too few copies.', 'CatenaryTooFewCopies'],
       ['Stream lopsided has a majority of its copies in zone a.', 'CatenaryZoneHasMajority'],
       ['Group paused on good is paused:', 'CatenaryGroupPaused'],

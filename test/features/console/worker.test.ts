@@ -50,16 +50,16 @@ describe("the console's worker", () => {
   it('computes the progress of copies, and the trends of the disk', () => {
     expect(
       healthOf(series(0, {
-        catenary_copies_pending: [90, 0, 20, 40, 30, 20],
-        catenary_copies_total: [9, 9, 0, 0, 2, 2],
-        catenary_copied_bytes_total: [1, 1, 0, 0, 2_000, 2_000],
+        catenary_repairs_pending: [90, 0, 20, 40, 30, 20],
+        catenary_repairs_total: [9, 9, 0, 0, 2, 2],
+        catenary_repaired_bytes_total: [1, 1, 0, 0, 2_000, 2_000],
         catenary_sync_seconds: [0.25, 2, 2, 0.25, 2, 2],
         catenary_invalid_data_total: [0, 0.2, 0, 0, 0, 0],
         catenary_busy_total: [0, 0, 1, 0, 0, 0],
         'catenary_members:no': [1, 0, 0, 0, 1, 1],
         'catenary_system_limit_usage_ratio:files': [1, 1, 1, 1, 1, 0.25],
         'catenary_system_limit_usage_ratio:maps': [0, 0, 0, 0, 0, 0.5],
-        catenary_room_bytes: [9, 8, 7, 6, 5, 4]
+        catenary_free_bytes: [9, 8, 7, 6, 5, 4]
       }))
     ).to.deep.include({
       copying: { left: 20, of: 40, leftMs: 10_000, leftBytes: 20_000 },
@@ -71,7 +71,7 @@ describe("the console's worker", () => {
       awayMs: 10_000,
       fullInMs: undefined
     })
-    expect(healthOf(series(0, { catenary_room_bytes: [30, 25, 20], catenary_sync_seconds: [9, NaN, NaN] }, 600_000)))
+    expect(healthOf(series(0, { catenary_free_bytes: [30, 25, 20], catenary_sync_seconds: [9, NaN, NaN] }, 600_000)))
       .to.deep.include({ fullInMs: 2_400_000, syncSeconds: 0 })
   })
 
@@ -183,7 +183,7 @@ describe("the console's worker", () => {
     it('sends new numbers every ten seconds, and a new state immediately', async () => {
       follow(3)
       await clock.advance(10_000)
-      expect(sent.at(-1)!.streams[0]!.blocksPerSecond).to.be.closeTo(100, 0.01)
+      expect(sent.at(-1)!.streams[0]!.recordsPerSecond).to.be.closeTo(100, 0.01)
       expect(sent.at(-1)!.nodes.find(({ peerId }) => peerId === 'n2')!.error).to.contain('another cluster')
 
       sent = []

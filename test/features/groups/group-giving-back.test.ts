@@ -6,7 +6,7 @@ import { Router } from '../../../src/client/routing/router.js'
 import { CoordinatorLink } from '../../../src/features/groups/client/coordinator-link.js'
 import { Member } from '../../../src/features/groups/client/member.js'
 import { Settlements } from '../../../src/features/groups/client/settlements.js'
-import { VerifiedBatch } from '../../../src/client/read/block.js'
+import { VerifiedBatch } from '../../../src/client/read/stream-record.js'
 import { countOf } from '../../../src/chain/heights.js'
 import { SUBSCRIBE } from '../../../src/features/groups/protocol/calls.js'
 import { ManualClock } from '../../manual-clock.js'
@@ -332,7 +332,7 @@ describe('a member that returns blocks, or waits with them', () => {
       await turns()
       tell({ type: 'leased', lease: 1, fence: 1, deliveries: 1, runs: [{ from: 0, to: 4 }] })
       const [first] = await member.take(1)
-      expect(first!.block.height).to.equal(0)
+      expect(first!.record.height).to.equal(0)
       await clock.advance(1_000)
       await turns()
       expect(said.flatMap(({ leases }) => leases.map(({ how, runs }) => ({ how, runs })))).to.deep.equal([{
@@ -345,7 +345,7 @@ describe('a member that returns blocks, or waits with them', () => {
       const taking = member.take(1, { firstMs: 10 })
       await turns()
       await clock.advance(10)
-      expect((await taking).map(({ block }) => block.height)).to.deep.equal([])
+      expect((await taking).map(({ record: block }) => block.height)).to.deep.equal([])
       // it takes the later one back with the one before it
       const { id } = said.find(({ leases }) => leases.length > 0)!
       tell(
@@ -355,7 +355,7 @@ describe('a member that returns blocks, or waits with them', () => {
       )
       await turns()
       const [next] = await member.take(1)
-      expect(next!.block.height).to.equal(3)
+      expect(next!.record.height).to.equal(3)
     } finally {
       await leave(member, clock)
     }
@@ -427,7 +427,7 @@ describe('a member that returns blocks, or waits with them', () => {
         await clock.advance(1_000)
         await turns()
       }
-      expect((await member.take(1, { firstMs: 0 })).map(({ block }) => block.height)).to.deep.equal([0])
+      expect((await member.take(1, { firstMs: 0 })).map(({ record: block }) => block.height)).to.deep.equal([0])
     } finally {
       await leave(member, clock)
     }
@@ -565,7 +565,7 @@ describe('a member that returns blocks, or waits with them', () => {
         const taking = member.take(4, { firstMs: 10, moreMs: 10 })
         await turns()
         await clock.advance(20)
-        expect((await taking).map(({ block }) => block.height), JSON.stringify(asked)).not.to.include(6)
+        expect((await taking).map(({ record: block }) => block.height), JSON.stringify(asked)).not.to.include(6)
       } finally {
         await leave(member, clock)
       }

@@ -5,7 +5,7 @@ import { encodeRecord, fillFrame, FrameBuilder } from '../../../src/chain/index.
 import { NodeHealth } from '../../../src/client/routing/node-health.js'
 import { Router } from '../../../src/client/routing/router.js'
 import { Member } from '../../../src/features/groups/client/member.js'
-import { VerifiedBatch } from '../../../src/client/read/block.js'
+import { VerifiedBatch } from '../../../src/client/read/stream-record.js'
 import { ManualClock } from '../../manual-clock.js'
 import { changedCalls } from '../../client/changed-connector.js'
 import type { BackoffOptions } from '../../../src/base/backoff.js'
@@ -98,7 +98,7 @@ describe('a member of a group', () => {
       for (let step = 0; step < 10; step++) {
         await clock.advance(SESSION_TIMEOUT_MS / 5)
       }
-      expect((await taking).map(({ block: { height } }) => height)).to.deep.equal([1])
+      expect((await taking).map(({ record: { height } }) => height)).to.deep.equal([1])
       expect(subscriptions).to.equal(2)
       await acknowledged
     } finally {

@@ -89,7 +89,7 @@ describe('the lag of groups', () => {
   const measured = async (lag: string): Promise<void> => {
     await eventually(
       `a lag of${lag}`,
-      async () => (await samples('catenary_group_lag_blocks')).some(line => line.endsWith(lag)),
+      async () => (await samples('catenary_group_lag_records')).some(line => line.endsWith(lag)),
       20_000
     )
   }
@@ -97,8 +97,8 @@ describe('the lag of groups', () => {
   it('is reported for a group without members, and grows while its blocks are not handled', async () => {
     monitor.start()
     await measured(' 6')
-    expect(await samples('catenary_group_lag_blocks')).to.deep.equal([
-      'catenary_group_lag_blocks{stream="orders",group="billing"} 6'
+    expect(await samples('catenary_group_lag_records')).to.deep.equal([
+      'catenary_group_lag_records{stream="orders",group="billing"} 6'
     ])
     expect(await samples('catenary_group_lag_seconds')).to.deep.equal([
       'catenary_group_lag_seconds{stream="orders",group="billing"} 0'
@@ -123,9 +123,9 @@ describe('the lag of groups', () => {
     monitor.start()
     await measured(' 1')
 
-    expect(await samples('catenary_group_lag_blocks')).to.deep.equal([
-      'catenary_group_lag_blocks{stream="orders",group="team-a/workers"} 6',
-      'catenary_group_lag_blocks{stream="orders",group="team-b/groups/workers"} 1'
+    expect(await samples('catenary_group_lag_records')).to.deep.equal([
+      'catenary_group_lag_records{stream="orders",group="team-a/workers"} 6',
+      'catenary_group_lag_records{stream="orders",group="team-b/groups/workers"} 1'
     ])
   })
 
@@ -152,8 +152,8 @@ describe('the lag of groups', () => {
     positions = [{ group: 'shipping', stream: all.stream.id, height: 7 }]
     monitor.start()
     await measured(' 3')
-    expect(await samples('catenary_group_lag_blocks')).to.deep.equal([
-      'catenary_group_lag_blocks{stream="orders",group="shipping"} 3'
+    expect(await samples('catenary_group_lag_records')).to.deep.equal([
+      'catenary_group_lag_records{stream="orders",group="shipping"} 3'
     ])
   })
 
@@ -161,7 +161,7 @@ describe('the lag of groups', () => {
     monitor.start()
     await measured(' 6')
     mastered = []
-    expect(await samples('catenary_group_lag_blocks')).to.deep.equal([])
+    expect(await samples('catenary_group_lag_records')).to.deep.equal([])
   })
 
   it('has a limited number of series, for the groups that are furthest behind', async () => {
@@ -175,7 +175,7 @@ describe('the lag of groups', () => {
     })
     monitor.start()
     await measured(' 1')
-    const lags = await samples('catenary_group_lag_blocks')
+    const lags = await samples('catenary_group_lag_records')
     expect(lags.length).to.equal(GROUPS_REPORTED_MAX)
     expect(lags.filter(line => line.endsWith(' 1')).length).to.equal(6)
   })

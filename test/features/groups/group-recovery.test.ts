@@ -112,7 +112,7 @@ describe('a group after a recovery', () => {
     const lag = await lagOf(world.stream.parts.first, coordinator.state, world.log.end, systemClock, {
       countedBytes: 1
     })
-    expect(lag.lagBlocks).to.equal(7 + 2) // the estimate includes the recovery's control blocks
+    expect(lag.lagRecords).to.equal(7 + 2) // the estimate includes the recovery's control blocks
 
     await start()
     await holds(0, 1, 2, 3, 4, 5, resumeAt)

@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { encodeRecord, fillFrame, FrameBuilder } from '../../../src/chain/index.js'
 import { LeasedBlocks } from '../../../src/features/groups/client/leased-blocks.js'
-import { VerifiedBatch } from '../../../src/client/read/block.js'
+import { VerifiedBatch } from '../../../src/client/read/stream-record.js'
 import type { Frame } from '../../../src/chain/index.js'
 import type { GroupOrder } from '../../../src/features/groups/rules/types.js'
 import type { Lease } from '../../../src/features/groups/client/delivery.js'
@@ -61,7 +61,7 @@ describe('the leased blocks of a group member', () => {
         taken.forEach(delivery => {
           holdings.passOn(delivery)
         })
-        return taken.map(({ block: { height } }) => height)
+        return taken.map(({ record: { height } }) => height)
       }
     }
   }
@@ -145,7 +145,7 @@ describe('the leased blocks of a group member', () => {
     expect([working!.isLost, working!.lease]).to.deep.equal([false, second])
     const others: typeof taken = []
     holdings.handOut(others, 10, 1)
-    expect(others.map(({ block: { height } }) => height)).to.deep.equal([1])
+    expect(others.map(({ record: { height } }) => height)).to.deep.equal([1])
   })
 
   it('stay in memory by their size, not by their number, once they are settled', () => {

@@ -7,7 +7,7 @@ import { fillFrame, FrameBuilder } from '../../../src/chain/index.js'
 import { NodeHealth } from '../../../src/client/routing/node-health.js'
 import { Router } from '../../../src/client/routing/router.js'
 import { Member } from '../../../src/features/groups/client/member.js'
-import { VerifiedBatch } from '../../../src/client/read/block.js'
+import { VerifiedBatch } from '../../../src/client/read/stream-record.js'
 import { encodeGroupBlock } from '../../../src/features/groups/rules/codec.js'
 import { ManualClock } from '../../manual-clock.js'
 import { patientClock } from '../../patient-clock.js'
@@ -206,7 +206,7 @@ describe('members of a group', () => {
     const { member } = await start('any', 5)
     const next = async (): Promise<number> => {
       member.demand(1)
-      return (await member.take(1))[0]!.block.height
+      return (await member.take(1))[0]!.record.height
     }
     expect((await Promise.all([next(), next()])).sort()).to.deep.equal([0, 1])
   })
@@ -239,7 +239,7 @@ describe('members of a group', () => {
         await clock.advance(1_000)
       }
       const taken = await clock.until(member.take(1, { firstMs: 0 }))
-      expect(taken.map(({ block }) => block.height)).to.deep.equal([height])
+      expect(taken.map(({ record: block }) => block.height)).to.deep.equal([height])
       await clock.until(taken[0]!.ack())
     }
   })
@@ -250,7 +250,7 @@ describe('members of a group', () => {
     while (new Set(handled).size < 4) {
       const taken = await member.take(1, { firstMs: 5_000 })
       expect(taken, `after ${handled.join()}`).to.have.length(1)
-      if (handled.push(taken[0]!.block.height) === 2) {
+      if (handled.push(taken[0]!.record.height) === 2) {
         cut(3 * DEADLINE_MS)
       }
       member.settle(taken, 'done').catch(() => {/* it comes again */})

@@ -225,7 +225,7 @@ export function simulate (seed: number, broken?: GroupRule | DriverRule): Outcom
         continue
       }
       if (answer.fence <= (fences.get(height) ?? 0)) {
-        complain(`the fence of block ${height} doesn't grow: ${fences.get(height)}, then ${answer.fence}`)
+        complain(`the fence of record ${height} doesn't grow: ${fences.get(height)}, then ${answer.fence}`)
       }
       fences.set(height, answer.fence)
       const early = [...member?.holds ?? []].find(([held, { fence }]) =>

@@ -12,7 +12,7 @@ describe('the follower of a partition', () => {
     const source = new EventEmitter()
     async function* batches (): AsyncGenerator<object> {
       for await (const [height, key] of on(source, 'record', { close: ['end'] }) as AsyncIterable<[number, string]>) {
-        yield { blocks: () => [{ height, data: encodeRecord({ key: fromText(key), headers: [] }) }] }
+        yield { records: () => [{ height, data: encodeRecord({ key: fromText(key), headers: [] }) }] }
       }
     }
     const runtime = { clock: new ManualClock() } as unknown as Arguments[0]

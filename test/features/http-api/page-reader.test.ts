@@ -17,7 +17,7 @@ describe('the reader of an HTTP response', () => {
     let stored = [0, 1, 2, 3, 4, 5]
     async function* batches ({ from }: { readonly from: number }): AsyncGenerator<object> {
       const blocks = stored.filter(height => height >= from).map(height => ({ height, data }))
-      yield { blocks: () => blocks }
+      yield { records: () => blocks }
     }
     const reader = new PageReader({
       partition: { id: 'orders', batches },

@@ -15,9 +15,9 @@ import { convertEach, parseBatch, toBatches, toFrames, toFramesEach } from '../.
 import { KAFKA, KafkaError } from '../../../src/features/kafka/wire/errors.js'
 import { withErased } from '../../chain/examples.js'
 import { LIBRDKAFKA_BATCHES, TICKS } from './librdkafka-batches.js'
-import type { Content, Frame, StreamRecord } from '../../../src/chain/index.js'
+import type { Content, Frame, RecordParts } from '../../../src/chain/index.js'
 
-const OPTIONS = { frameBytesMax: 1024 * 1024, sequence: 0 }
+const OPTIONS = { batchBytesMax: 1024 * 1024, sequence: 0 }
 
 function placed (data: readonly Uint8Array[], height = 7): Frame {
   const builder = new FrameBuilder()
@@ -30,7 +30,7 @@ function placed (data: readonly Uint8Array[], height = 7): Frame {
   return frame
 }
 
-function recordsOf (frames: readonly Frame[]): StreamRecord[] {
+function recordsOf (frames: readonly Frame[]): RecordParts[] {
   return frames.flatMap(frame => [...frame.data()].map(data => decodeRecord(data)))
 }
 
@@ -79,7 +79,7 @@ describe('a Kafka record batch', () => {
       const frame = placed(records.map(record => encodeRecord(record)))
       const batches = toBatches(frame, 'records')
       expect(toHex(convertEach(frame, 'records')), 'on platforms without the addon').to.equal(toHex(batches))
-      const found: StreamRecord[] = []
+      const found: RecordParts[] = []
       for (let at = 0, offset = 7; at < batches.length;) {
         const view = new DataView(batches.buffer, batches.byteOffset + at)
         const end = at + 12 + view.getInt32(8)
@@ -132,13 +132,13 @@ describe('a Kafka record batch', () => {
   it('becomes several frames if one is too small, with consecutive sequences', () => {
     const batch = parseBatch(toBatches(placed(Array.from({ length: 50 }, () => fromText('x'.repeat(100)))), 'bytes'))
     const producer = new Uint8Array(16).fill(1)
-    const frames = toFrames(batch, { content: 'bytes', frameBytesMax: 2048, producer, sequence: 10 })
+    const frames = toFrames(batch, { content: 'bytes', batchBytesMax: 2048, producer, sequence: 10 })
     expect(frames.length).to.be.greaterThan(2)
     expect(frames.reduce((sum, { count }) => sum + count, 0)).to.equal(50)
     frames.slice(1).forEach((frame, index) => {
       expect(frame.sequence).to.equal(frames[index]!.lastSequence + 1)
     })
-    expect(codeOf(() => toFrames(batch, { ...OPTIONS, content: 'bytes', frameBytesMax: 200 }))).to.equal(
+    expect(codeOf(() => toFrames(batch, { ...OPTIONS, content: 'bytes', batchBytesMax: 200 }))).to.equal(
       KAFKA.messageTooLarge
     )
   })

@@ -58,7 +58,7 @@ describe('Produce requests with compressed or large batches', () => {
   beforeEach(() => {
     ;[charged, events, pauseMs, refusal, connection] = [0, [], 0, undefined, new AbortController()]
     const { descriptor } = new SignedStream().segments[0]!
-    const settings = { ...descriptor.settings, blockBytesMax: 4_000_000 }
+    const settings = { ...descriptor.settings, recordBytesMax: 4_000_000 }
     clock = new ManualClock()
     const defer = clock.defer.bind(clock)
     clock.defer = call => defer(() => {

@@ -20,7 +20,7 @@ describe('records of Kafka clients', () => {
   const create = async (name: string): Promise<Stream> =>
     await operator.createStream(name, { content: 'records', segmentBytes: 64 * 1024 })
   const valuesOf = async (stream: Stream): Promise<string> =>
-    (await collect(stream.stream({ fresh: true }))).map(block => Buffer.from(block.record().value!).toString()[0]).join(
+    (await collect(stream.stream({ fresh: true }))).map(block => Buffer.from(block.parts().value!).toString()[0]).join(
       ''
     )
   /** Returns the offset, or minus the error code. */
@@ -74,7 +74,7 @@ describe('records of Kafka clients', () => {
     await cluster.startNode(0)
     kafka = await RawClient.connect(port)
     const before = await valuesOf(stream)
-    const { height } = (await collect(stream.stream())).find(block => block.record().value![0] === 0x64)!
+    const { height } = (await collect(stream.stream())).find(block => block.parts().value![0] === 0x64)!
 
     expect(await produce('repeats', ['e'], 19)).to.equal(-KAFKA.invalidProducerEpoch)
     expect(await produce('repeats', ['d'], 0, 1)).to.equal(height)

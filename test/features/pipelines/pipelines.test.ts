@@ -79,7 +79,7 @@ describe('a pipeline that is stopped, or can not write', () => {
     await bytes.pipe(back, { name: 'p' })
 
     expect((await collect(bytes.stream())).map(({ data }) => text(data))).to.deep.equal(['London'])
-    expect((await collect(back.stream())).map(block => block.record())).to.deep.equal([{
+    expect((await collect(back.stream())).map(block => block.parts())).to.deep.equal([{
       key: undefined,
       headers: [],
       value: Uint8Array.from(Buffer.from('London'))

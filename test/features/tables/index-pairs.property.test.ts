@@ -10,7 +10,7 @@ import {
 } from '../../../src/features/tables/node/keys/candidates.js'
 import { indexedNamesOf, indexPairsOf, pureIndexPairsOf } from '../../../src/features/tables/node/keys/index-pairs.js'
 import { ANY_HASH, hashAt, indexHashOf, PAIR_WORDS, pairOf } from '../../../src/storage/segments/key-pairs.js'
-import type { Frame, StreamRecord } from '../../../src/chain/index.js'
+import type { Frame, RecordParts } from '../../../src/chain/index.js'
 
 const SEGMENT = { baseHeight: 0, settings: { name: 'shop' } }
 const NAMES = indexedNamesOf({ indexedHeaders: ['type', 'tag'] })
@@ -19,7 +19,7 @@ const RUNS = { numRuns: 60 }
 const bytes = fc.constantFrom('', 'a', 'b').map(fromText)
 const optionalBytes = fc.option(bytes, { nil: undefined })
 const header = fc.record({ name: fc.constantFrom('type', 'tag', 'tag', 'ta', 'é'), value: optionalBytes })
-const recordsWith = (headersMax: number): fc.Arbitrary<StreamRecord[]> =>
+const recordsWith = (headersMax: number): fc.Arbitrary<RecordParts[]> =>
   fc.array(
     fc.record({
       key: optionalBytes,
@@ -35,7 +35,7 @@ const term = fc.oneof(
 )
 const selectors = fc.array(fc.array(term, { maxLength: 3 }), { minLength: 1, maxLength: 3 })
 
-function frameOf (records: readonly StreamRecord[]): Frame {
+function frameOf (records: readonly RecordParts[]): Frame {
   const builder = new FrameBuilder()
   records.forEach(record => builder.add(encodeRecord(record)))
 

@@ -382,7 +382,7 @@ export class ErasureSimulation {
     const group = (await this.#open('orders')).group('failing', { from: 'start', maxDeliveries: 1, deadLetters })
 
     return await this.#startProgram('dead letters', async signal => {
-      await group.consume(({ block }) => {
+      await group.consume(({ record: block }) => {
         if (block.height % 2 === 1) {
           throw new Error(`no account for ${block.text().trim()}`)
         }
@@ -399,7 +399,7 @@ export class ErasureSimulation {
       await group.consumeBatch(async deliveries => {
         await client.transaction(tx => {
           for (const delivery of deliveries) {
-            tx.append(target, { key: delivery.block.record().key!, value: delivery.block.text().trim() })
+            tx.append(target, { key: delivery.record.parts().key!, value: delivery.record.text().trim() })
             tx.ack(delivery)
           }
         })
@@ -536,7 +536,7 @@ export class ErasureSimulation {
     const blocks = await collect((await client.openStream(name)).stream())
 
     return blocks.map(block => {
-      const { key, value } = block.record()
+      const { key, value } = block.parts()
       const { token, partition, height } = block
       const text = value == null ? '' : toText(value)
       return { key: key == null ? '' : toText(key), text, sinceMs: cluster.now(), token, partition, height }

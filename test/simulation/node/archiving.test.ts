@@ -599,7 +599,7 @@ describe('nodes with an archive', () => {
     await start()
     await enable()
     const many = await cluster.until(cluster.operator.createStream('many', { content: 'bytes' }))
-    const writer = many.writer({ frameBytes: 16 * 1024 })
+    const writer = many.writer({ batchBytes: 16 * 1024 })
     Array.from({ length: 96_000 }, () => writer.write('x'))
     await cluster.until(writer.close())
     const listed = (): string[] =>

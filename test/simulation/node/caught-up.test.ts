@@ -4,7 +4,7 @@ import { TrimmedError } from '../../../src/base/errors.js'
 import { KAFKA } from '../../../src/features/kafka/wire/errors.js'
 import { batchOf, recordsOf } from '../../features/kafka/raw-client.js'
 import { RaceCluster } from './race-cluster.js'
-import type { Stream, StreamBlock } from '../../../src/api/surface.js'
+import type { Stream, StreamRecord } from '../../../src/api/surface.js'
 
 const TOPIC = 'orders'
 /** a seal hands these over in two blocks */
@@ -107,7 +107,7 @@ describe('a reader that has had every record before a trim', () => {
         await begin(2)
         await seal()
         const blocks = topic.stream({ follow, limit: 3 })[Symbol.asyncIterator]()
-        const next = async (): Promise<unknown> => ((await blocks.next()).value as StreamBlock | undefined)?.text()
+        const next = async (): Promise<unknown> => ((await blocks.next()).value as StreamRecord | undefined)?.text()
         const values = [await next(), await next()]
         await SHAPES['a trim of earlier segments, of which some are empty']!()
 
@@ -154,7 +154,7 @@ describe('a reader that has had every record before a trim', () => {
         const stop = new AbortController()
         const { signal } = stop
         const running = Promise.all([
-          group.consume(({ block }) => {
+          group.consume(({ record: block }) => {
             consumed.push(block.text())
           }, { signal }),
           topic.pipe(copy, { name: 'copy', signal })

@@ -13,7 +13,7 @@ import { oneOf } from './machine.js'
 import { dropFirst, miscompact } from './miscompact.js'
 import { TraceHash } from './trace-hash.js'
 import { must, Violation } from './violation.js'
-import type { Stream, StreamBlock } from '../../../src/api/surface.js'
+import type { Stream, StreamRecord } from '../../../src/api/surface.js'
 import type { SimProcess } from './sim-process.js'
 import type { BrokenNode, NodeOutcome } from './world.js'
 
@@ -194,10 +194,12 @@ export class CompactionSimulation extends CalmCluster {
 
   async #consume (): Promise<void> {
     const { prices, process } = await this.#open(102)
-    await prices.group('cache', { from: 'start', order: 'key', sessionTimeoutMs: 2_000 }).consume(async ({ block }) => {
-      await process.delay(100 * random(this.random))
-      this.#handled.set(...entryOf(block))
-    })
+    await prices.group('cache', { from: 'start', order: 'key', sessionTimeoutMs: 2_000 }).consume(
+      async ({ record: block }) => {
+        await process.delay(100 * random(this.random))
+        this.#handled.set(...entryOf(block))
+      }
+    )
   }
 
   /** Reads the stream from its start, while nothing is written. */
@@ -256,8 +258,8 @@ export class CompactionSimulation extends CalmCluster {
   }
 }
 
-function entryOf (block: StreamBlock): [key: string, value: string | undefined] {
-  const { key, value } = block.record()
+function entryOf (block: StreamRecord): [key: string, value: string | undefined] {
+  const { key, value } = block.parts()
 
   return [toText(key!), value && toText(value).trimEnd()]
 }

@@ -2,7 +2,7 @@ import { expect } from 'chai'
 import { LARGE_BLOCK_BYTES_MAX } from '../../../src/chain/index.js'
 import { DEAD_LETTERS_MAX } from '../../../src/chain/pb/options.pb.js'
 import { CalmCluster } from './calm-cluster.js'
-import type { Delivery, Group, Stream, StreamBlock } from '../../../src/api/surface.js'
+import type { Delivery, Group, Stream, StreamRecord } from '../../../src/api/surface.js'
 
 const textOf = (bytes: Uint8Array | null | undefined): string => Buffer.from(bytes ?? []).toString()
 
@@ -29,14 +29,14 @@ describe('jobs that fail', () => {
     for (let seconds = 0; seconds < 120; seconds++) {
       await cluster.pass(1_000)
       const info = await cluster.until(group.info())
-      if (info.lagBlocks === 0 && info.deadLetters === deadLetters) {
+      if (info.lagRecords === 0 && info.deadLetters === deadLetters) {
         return
       }
     }
     expect.fail(`the group is stuck: ${JSON.stringify(await cluster.until(group.info()))}`)
   }
 
-  const jobOf = (block: StreamBlock): string => textOf(block.record().value)
+  const jobOf = (block: StreamRecord): string => textOf(block.parts().value)
 
   it('are all copied once if there are more of them than a group keeps, without a reported pause', async () => {
     const jobs = Array.from(
@@ -51,10 +51,10 @@ describe('jobs that fail', () => {
     const pauses: unknown[] = []
     const members = [0, 1].map(async () => {
       await group.consume(async delivery => {
-        if (jobOf(delivery.block).startsWith('bad')) {
+        if (jobOf(delivery.record).startsWith('bad')) {
           await delivery.term('invalid')
         } else {
-          handled.add(jobOf(delivery.block))
+          handled.add(jobOf(delivery.record))
         }
       }, { concurrency: 50, signal: stop.signal, onPause: pause => pauses.push(pause), onError: () => {} })
     })
@@ -70,7 +70,7 @@ describe('jobs that fail', () => {
   })
 
   /** Rejects all jobs of a stream, and returns the contents of the stream of dead letters once they are copied. */
-  async function rejectAll (stream: Stream, reason: string): Promise<StreamBlock[]> {
+  async function rejectAll (stream: Stream, reason: string): Promise<StreamRecord[]> {
     const group = stream.group('workers', { from: 'start', deadLetters: 'jobs.dead' })
     await cluster.until(group.create())
     const stop = new AbortController()
@@ -83,11 +83,11 @@ describe('jobs that fail', () => {
 
   it('are copied without their data if no stream accepts the copy, and with the start of a long reason', async () => {
     const stream = await cluster.until(
-      cluster.operator.createStream('jobs', { content: 'bytes', blockBytesMax: LARGE_BLOCK_BYTES_MAX })
+      cluster.operator.createStream('jobs', { content: 'bytes', recordBytesMax: LARGE_BLOCK_BYTES_MAX })
     )
     const { token } = await cluster.until(stream.append(new Uint8Array(LARGE_BLOCK_BYTES_MAX)))
     const [copy] = await rejectAll(stream, 'x'.repeat(201))
-    const { value, headers } = copy!.record()
+    const { value, headers } = copy!.parts()
 
     expect(value).to.equal(undefined)
     expect(Object.fromEntries(headers.map(header => [header.name, textOf(header.value)])))
@@ -145,8 +145,8 @@ describe('jobs that fail', () => {
         const stop = new AbortController()
         const counts = new Map<string, number>()
         const work: Work = async delivery => {
-          counts.set(jobOf(delivery.block), delivery.deliveries)
-          if (jobOf(delivery.block) === 'bad') {
+          counts.set(jobOf(delivery.record), delivery.deliveries)
+          if (jobOf(delivery.record) === 'bad') {
             throw new Error('the job is bad')
           }
           await delivery.ack()

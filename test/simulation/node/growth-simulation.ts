@@ -10,7 +10,7 @@ import { oneOf } from './machine.js'
 import { misgrow } from './misgrow.js'
 import { TraceHash } from './trace-hash.js'
 import { must, Violation } from './violation.js'
-import type { Stream, StreamBlock } from '../../../src/api/surface.js'
+import type { Stream, StreamRecord } from '../../../src/api/surface.js'
 import type { SimProcess } from './sim-process.js'
 import type { BrokenNode, NodeOutcome } from './world.js'
 
@@ -180,7 +180,7 @@ export class GrowthSimulation extends CalmCluster {
   /** Handles every record at least once, and none before the earlier ones of its key. */
   async #consume (peer: number): Promise<void> {
     const { orders, process } = await this.#open(peer)
-    await orders.group('billing', GROUP).consume(async ({ block }) => {
+    await orders.group('billing', GROUP).consume(async ({ record: block }) => {
       const [key, number] = numberOf(block)
       const last = this.#handled.get(key) ?? 0
       if (number > last + 1) {
@@ -235,7 +235,7 @@ interface Opened {
   readonly process: SimProcess
 }
 
-function numberOf (block: StreamBlock): [key: string, number: number] {
+function numberOf (block: StreamRecord): [key: string, number: number] {
   const [key, number] = block.text().split(':')
 
   return [key!, Number(number)]

@@ -48,7 +48,7 @@ export interface Profile {
   readonly latencyMs: number
   readonly diskMs: number
   /** most bytes of a block */
-  readonly blockBytesMax: number
+  readonly recordBytesMax: number
   /** most a client waits between its calls */
   readonly pauseMs: number
   /** chances of what becomes of messages between shards */
@@ -97,7 +97,7 @@ export const MOVES = {
   streams: ['sync'],
   faultMs: 12_000,
   faultEveryMs: 1_500,
-  blockBytesMax: 8_000,
+  recordBytesMax: 8_000,
   pauseMs: 200,
   proofs: 0,
   loss: 0,
@@ -146,7 +146,7 @@ export const FLOWS = {
   streams: ['sync'],
   faultMs: 3_000,
   faultEveryMs: 600,
-  blockBytesMax: 4_000,
+  recordBytesMax: 4_000,
   proofs: 0
 } as const
 
@@ -172,7 +172,7 @@ export const DAMAGED_ENDS = {
   machines: 3,
   faultMs: 6_000,
   faultEveryMs: 1_200,
-  blockBytesMax: 2_000
+  recordBytesMax: 2_000
 } as const
 
 export const ERASURES = {
@@ -195,7 +195,7 @@ export function profileOf (seed: number, generator: Random): Profile {
   }
 
   if (seed % TRIMS_EVERY === 3) {
-    return { ...profile, trims: true, faultMs: 2500, blockBytesMax: 14_000, pauseMs: 20 }
+    return { ...profile, trims: true, faultMs: 2500, recordBytesMax: 14_000, pauseMs: 20 }
   }
 
   if (seed % MOVES_EVERY === 7) {
@@ -254,7 +254,7 @@ function drawn (generator: Random): Profile {
     awayMs: 1500,
     latencyMs: 0.5 + 3 * random(generator),
     diskMs: 0.5 + 6 * random(generator),
-    blockBytesMax: randomInteger(generator, 2_000, 14_000),
+    recordBytesMax: randomInteger(generator, 2_000, 14_000),
     pauseMs: 20 + 80 * random(generator),
     loss: troubled,
     duplication: troubled,

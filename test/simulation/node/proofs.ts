@@ -21,7 +21,7 @@ export function checkReceipts (name: string, receipts: readonly Proven[], log: r
 
 /** @throws what `verifyProof` does if it doesn't hold */
 export async function checkProof (proof: Proof, { value, height }: Proven): Promise<void> {
-  const { blocks, end } = await verifyProof(proof, verify)
+  const { records: blocks, end } = await verifyProof(proof, verify)
   must(
     end > height && blocks.length === 1 && blocks[0]?.height === height && valueOf(blocks[0].data) === value,
     () => `the proof of ${value} is of something else`

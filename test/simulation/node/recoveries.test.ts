@@ -1,7 +1,7 @@
 /** Recoveries on whole nodes, in situations that real nodes can't be brought into reliably. */
 import { expect } from 'chai'
 import { systemClock } from '../../../src/base/clock.js'
-import { CommittedBlocksLostError, StreamUnavailableError } from '../../../src/base/errors.js'
+import { CommittedRecordsLostError, StreamUnavailableError } from '../../../src/base/errors.js'
 import { BlockKind, fillFrame } from '../../../src/chain/index.js'
 import { chooseCut } from '../../../src/client/admin/choose-cut.js'
 import { recoveredSource } from '../../../src/client/admin/recover.js'
@@ -258,7 +258,7 @@ describe('a recovery on simulated nodes', () => {
       .to.include('has several histories that may have receipts')
     await cluster.until(cluster.operator.recoverStream('orders', { acceptLoss: true, keep: honest[1]!.peerId }))
     expect(await textsAfter('b')).to.deep.equal(['a', 'history 1', 'b'])
-    expect(await quarantined()).to.deep.equal([new CommittedBlocksLostError(segment, prev - 1, prev + 1).message])
+    expect(await quarantined()).to.deep.equal([new CommittedRecordsLostError(segment, prev - 1, prev + 1).message])
   })
 
   it('leaves a shard its committed blocks beyond the cut', async () => {
@@ -272,7 +272,7 @@ describe('a recovery on simulated nodes', () => {
 
     expect(await textsAfter('b')).to.deep.equal(['a', 'b'])
     expect(await quarantined()).to.deep.equal([
-      new CommittedBlocksLostError(segment, baseHeight + 1, baseHeight + 2).message
+      new CommittedRecordsLostError(segment, baseHeight + 1, baseHeight + 2).message
     ])
   })
 
@@ -293,7 +293,7 @@ describe('a recovery on simulated nodes', () => {
     expect(await textsAfter('b')).to.deep.equal(['a', 'b'])
     expect(ownerAt(left)).to.deep.nested.include({ 'descriptor.lastRecovery.number': 1 })
     expect(await quarantined()).to.deep.equal([
-      new CommittedBlocksLostError(segment, baseHeight, baseHeight + 1).message
+      new CommittedRecordsLostError(segment, baseHeight, baseHeight + 1).message
     ])
   })
 })

@@ -150,7 +150,7 @@ export class RecoverySimulation extends CalmCluster {
       },
       async client => {
         const isLate = this.#phase === 'after'
-        await (await client.openStream('source')).group('counted', GROUP).consume(({ block, fence }) => {
+        await (await client.openStream('source')).group('counted', GROUP).consume(({ record: block, fence }) => {
           this.#consumed.add(valueOf(block.data))
           this.#fence = this.#phase === 'before' ? Math.max(this.#fence, fence) : this.#fence
           if (isLate && fence <= this.#fence) {

@@ -164,7 +164,7 @@ describe('a stream that gets another replication', () => {
     cluster = await CopiesCluster.start(3)
     const tenant = peerIdOf(100)
     await cluster.until(cluster.operator.access.revoke({ subject: '*', rights: ['create', 'admin'], streams: '*' }))
-    const quota = { roomBytes: 1024 * 1024 }
+    const quota = { diskSpaceBytes: 1024 * 1024 }
     await cluster.until(
       cluster.operator.access.grant({ subject: tenant, rights: ['create'], streams: 'tenant-*', quota })
     )

@@ -177,7 +177,7 @@ export class SimClient {
     const sequence = ++this.#count
     const value = `${this.#index}.${sequence}`
     const calledMs = this.process.nowMs()
-    const data = Buffer.alloc(randomInteger(generator, 16, profile.blockBytesMax))
+    const data = Buffer.alloc(randomInteger(generator, 16, profile.recordBytesMax))
     data.write(value)
     // an append that must be alone may be overtaken by those called later, so it has an order of its own
     const writer = `${this.#index}${expects == null ? '' : `!${sequence}`}`
@@ -240,7 +240,7 @@ export class SimClient {
       return {
         sequence,
         value: `${this.#index}.${sequence}`,
-        bytes: randomInteger(generator, 16, Math.min(profile.blockBytesMax, REPEATED_BYTES_MAX))
+        bytes: randomInteger(generator, 16, Math.min(profile.recordBytesMax, REPEATED_BYTES_MAX))
       }
     })
     const note = (outcome: Appended['outcome']): void => {
@@ -357,7 +357,7 @@ export class SimClient {
 
   /** Faults may lead to errors, to those that are documented. */
   #expected (err: unknown, calledMs: number, isOfKnown = false): void {
-    const unexpected = isOfKnown ? [...UNEXPECTED, 'BlockNotFoundError', 'StreamNotFoundError'] : UNEXPECTED
+    const unexpected = isOfKnown ? [...UNEXPECTED, 'RecordNotFoundError', 'StreamNotFoundError'] : UNEXPECTED
     if (err instanceof CatenaryError && err.name === 'TrimmedError') {
       this.#world.coverage.count('places trimmed')
     }

@@ -142,7 +142,7 @@ export class SimErasures {
         for await (const batch of stream.frames({ from: height, until: height + 1, node: machine.peerId })) {
           isHidden = batch.node === machine.peerId
           must(
-            !isHidden || [...batch.blocks()].length === 0,
+            !isHidden || [...batch.records()].length === 0,
             () => `${machine.name} serves ${this.#secrets.get(height)}, which was erased while it was away`
           )
         }

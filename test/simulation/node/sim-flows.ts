@@ -15,7 +15,7 @@ import { valueOf } from './losses.js'
 import { SimHost } from './sim-network.js'
 import { SimProcess } from './sim-process.js'
 import { must } from './violation.js'
-import type { GroupOptions, Stream, StreamBlock } from '../../../src/api/surface.js'
+import type { GroupOptions, Stream, StreamRecord } from '../../../src/api/surface.js'
 import type { World } from './world.js'
 
 const RUNNERS = 2
@@ -75,7 +75,7 @@ export class SimFlows {
       this.#group
     )
     await this.#insist(process, async () => await this.#isDone(target, end))
-    await this.#insist(process, async () => (await group.info()).lagBlocks === 0)
+    await this.#insist(process, async () => (await group.info()).lagRecords === 0)
     this.#isStopping = true
 
     const values = await valuesIn(source)
@@ -149,7 +149,7 @@ export class SimFlows {
         await process.delay(PAUSE_MS)
       }
     }
-    const map = ({ data }: StreamBlock): string | undefined => mapped(valueOf(data))
+    const map = ({ data }: StreamRecord): string | undefined => mapped(valueOf(data))
     work('pipe', async signal => {
       const source = await client.openStream(this.#source)
       const target = await client.openStream(this.#target).catch(async () =>
@@ -161,7 +161,7 @@ export class SimFlows {
     })
     work('consume', async signal => {
       await (await client.openStream(this.#source)).group('counted', this.#group).consume(
-        async ({ block: { height } }) => {
+        async ({ record: { height } }) => {
           this.#begun.add(height)
           await process.delay(random(generator) * 5)
         },

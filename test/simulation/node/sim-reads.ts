@@ -3,11 +3,11 @@
  * the end.
  */
 import { random, randomInteger } from '../../../src/replication/random.js'
-import { BlockNotFoundError } from '../../../src/base/errors.js'
-import { toBlocks } from '../../../src/client/read/block.js'
+import { RecordNotFoundError } from '../../../src/base/errors.js'
+import { toBlocks } from '../../../src/client/read/stream-record.js'
 import { valueOf } from './losses.js'
 import { must } from './violation.js'
-import type { Stream, StreamBlock } from '../../../src/api/surface.js'
+import type { Stream, StreamRecord } from '../../../src/api/surface.js'
 import type { Random } from '../../../src/replication/random.js'
 import type { Ended, Missed, Observed, Timed } from './history.js'
 
@@ -61,7 +61,7 @@ export async function readAs (
     try {
       return await call
     } catch (err) {
-      if (!(err instanceof BlockNotFoundError) || block == null) {
+      if (!(err instanceof RecordNotFoundError) || block == null) {
         throw err
       }
       note({ type: 'missed', what: kind, value: block.value })
@@ -69,7 +69,7 @@ export async function readAs (
     }
   }
   const seen = (
-    blocks: readonly StreamBlock[],
+    blocks: readonly StreamRecord[],
     after: Acknowledged | undefined,
     partial: boolean,
     isFresh = false
@@ -178,8 +178,8 @@ export async function readAs (
   }
 }
 
-async function collected (blocks: AsyncIterable<StreamBlock>): Promise<StreamBlock[]> {
-  const all: StreamBlock[] = []
+async function collected (blocks: AsyncIterable<StreamRecord>): Promise<StreamRecord[]> {
+  const all: StreamRecord[] = []
   for await (const block of blocks) {
     all.push(block)
   }

@@ -5,7 +5,7 @@
 import { ProducerForgottenError, SequenceGapError } from '../../../src/base/errors.js'
 import { randomInteger } from '../../../src/replication/random.js'
 import { Violation } from './violation.js'
-import type { AckedFrame, Stream } from '../../../src/api/surface.js'
+import type { AckedBatch, Stream } from '../../../src/api/surface.js'
 import type { Acknowledged } from './sim-reads.js'
 import type { World } from './world.js'
 
@@ -45,7 +45,7 @@ export class SimWriter {
     this.#blocks.push(...added)
     const known = this.#blocks.findLastIndex(({ acknowledged }) => acknowledged != null) + 1
     const lastSequence = randomInteger(random, Math.max(0, known - 8), known + 1)
-    const parts: AckedFrame[] = []
+    const parts: AckedBatch[] = []
     const writer = stream.writer({
       name: this.writer,
       lastSequence,
@@ -85,7 +85,7 @@ export class SimWriter {
   }
 
   /** What was acknowledged before is where it was. */
-  #take (lastSequence: number, parts: readonly AckedFrame[]): void {
+  #take (lastSequence: number, parts: readonly AckedBatch[]): void {
     const results = parts.flatMap(part => Array.from({ length: part.count }, (_, index) => part.result(index)))
     if (results.length !== this.#blocks.length - lastSequence) {
       throw new Violation(

@@ -102,7 +102,7 @@ const NOTICED_WITH: Partial<Record<BrokenNode, Partial<Profile>>> = {
     blackouts: false,
     flows: false,
     faultMs: 2500,
-    blockBytesMax: 14_000,
+    recordBytesMax: 14_000,
     pauseMs: 20
   },
   'trusted-node': { forgeries: true },
@@ -116,7 +116,7 @@ const NOTICED_WITH: Partial<Record<BrokenNode, Partial<Profile>>> = {
     machines: 3,
     faultMs: 4_000,
     faultEveryMs: 250,
-    blockBytesMax: 14_000,
+    recordBytesMax: 14_000,
     pauseMs: 20
   },
   'unstated-drop': MOVES,

@@ -34,7 +34,7 @@ describe('a block of 8 MiB on a slow link', () => {
       }
     }
     cluster = new CalmCluster(1, 3, { moves: false, largeFrames: true, trace })
-    const settings = { content: 'records', keyIndex: true, blockBytesMax: 8 * MIB } as const
+    const settings = { content: 'records', keyIndex: true, recordBytesMax: 8 * MIB } as const
     stream = await cluster.until(cluster.operator.createStream('scans', settings))
   })
 
@@ -144,7 +144,7 @@ describe('a block of 8 MiB on a slow link', () => {
 
   it('is received behind a transfer that was abandoned', async () => {
     const single = await cluster.until(
-      cluster.operator.createStream('single', { content: 'bytes', replication: 1, blockBytesMax: 8 * MIB })
+      cluster.operator.createStream('single', { content: 'bytes', replication: 1, recordBytesMax: 8 * MIB })
     )
     const { token } = await cluster.until(single.append(value))
     limit([OPERATOR], 1.25 * ONE_MBIT)

@@ -350,7 +350,7 @@ export class TransactionSimulation extends CalmCluster {
     const streams = await Promise.all(TOPICS.map(async topic => await client.openStream(topic)))
     await (await client.openStream('input')).group('native').consume(async delivery => {
       const commit = async (afterMs: number): Promise<void> => {
-        const attempt = this.#attempt('native', delivery.block.height, 0, false)
+        const attempt = this.#attempt('native', delivery.record.height, 0, false)
         attempt.wantsCommit = true
         await client.transaction(async tx => {
           attempt.values.forEach((value, index) => {

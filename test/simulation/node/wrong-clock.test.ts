@@ -16,7 +16,7 @@ async function createWithWrongClock (seed: number): Promise<{ seconds: number, i
 
     return {
       seconds: Math.floor(cluster.timeline.nowMs / 1_000),
-      isRefused: lines.some(line => line.includes('reports impossible values: blocks of'))
+      isRefused: lines.some(line => line.includes('reports impossible values: records of'))
     }
   } finally {
     cluster.end()

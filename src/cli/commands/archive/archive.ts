@@ -8,7 +8,7 @@ import type { ArchiveStatus } from '../../../api/surface.js'
 import type { Output } from '../../output/terminal.js'
 
 const KEEP_LOCAL = { min: '0s', max: '36500d', unit: 'd' }
-const keepLocalOption = durationOption(KEEP_LOCAL, 'how long nodes keep archived segments, unless they need the room')
+const keepLocalOption = durationOption(KEEP_LOCAL, 'how long nodes keep archived segments, unless they need the disk space')
 
 /** the options of `stream create` and `stream alter` */
 export const STREAM_ARCHIVE_OPTIONS = {
@@ -18,7 +18,7 @@ export const STREAM_ARCHIVE_OPTIONS = {
   },
   archiveAfter: durationOption(
     { ...KEEP_LOCAL, min: '1s', unit: 'h' },
-    'how long a block may wait until its segment is sealed and uploaded to the archive [at first: 1h]'
+    'how long a record may wait until its segment is sealed and uploaded to the archive [at first: 1h]'
   ),
   keepLocal: {
     ...keepLocalOption,
@@ -75,7 +75,7 @@ export const command = defineCommand('archive', 'move sealed segments to an obje
         const stream = name == null ? undefined : (await client.openStream(name, { signal })).id
         const { flushed, skipped } = await client.cluster.archive.flush(onlyGiven({ stream, signal }))
         await output.summary({ flushed, skipped }, [
-          `the archive has all blocks of ${name ?? (flushed.join(', ') || 'no stream')}`,
+          `the archive has all records of ${name ?? (flushed.join(', ') || 'no stream')}`,
           ...skipped.length === 0 ? [] : [`not archived, because of their settings: ${skipped.join(', ')}`]
         ])
       }

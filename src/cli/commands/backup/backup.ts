@@ -136,7 +136,7 @@ export const command = defineCommand(
           'every',
           durationOption({ min: '1s', max: '1h' }, 'least time between two runs of --follow [default: 2s]')
         )
-        .option('http', textOption('[HOST:]PORT at which --follow serves its metrics', addressOf))
+        .option('metrics', textOption('[HOST:]PORT at which --follow serves its metrics', addressOf))
         .option('rate', rateOption('bytes to read per second at most [default: 16MiB, and unlimited with --follow]'))
         .option(
           'pause-max',
@@ -149,12 +149,12 @@ export const command = defineCommand(
             'number of runs to keep, each of which can be restored [default: 30]'
           )
         ),
-    runLocally: ({ directory, fromData, follow, every, http, rate, keep, pauseMax }) => {
+    runLocally: ({ directory, fromData, follow, every, metrics, rate, keep, pauseMax }) => {
       if (fromData != null && follow) {
         throw new UsageError("--from-data can't be combined with --follow: stopped nodes get no new records")
       }
-      if (!follow && (every != null || http != null)) {
-        throw new UsageError(`${every == null ? '--http' : '--every'} needs --follow`)
+      if (!follow && (every != null || metrics != null)) {
+        throw new UsageError(`${every == null ? '--metrics' : '--every'} needs --follow`)
       }
       if (fromData != null && pauseMax != null) {
         throw new UsageError("--from-data can't be combined with --pause-max: stopped nodes commit nothing")
@@ -165,12 +165,12 @@ export const command = defineCommand(
       return fromData == null ? undefined : async context => await backUpData(directory, fromData, context)
     },
     needs: ({ follow }) => ({ isBulk: true, isBackground: !follow }),
-    run: ({ directory, follow, every, http, rate: bytesPerSecond, keep, pauseMax: pauseMaxMs }) => async context => {
+    run: ({ directory, follow, every, metrics, rate: bytesPerSecond, keep, pauseMax: pauseMaxMs }) => async context => {
       const { client, terminal, output } = context
       const location = resolveLocation(terminal.cwd, directory)
       if (follow) {
         const { runStandby } = await import('./standby.js')
-        await runStandby(location, { everyMs: every, http, bytesPerSecond, keep, pauseMaxMs }, context)
+        await runStandby(location, { everyMs: every, metrics, bytesPerSecond, keep, pauseMaxMs }, context)
         return
       }
       const progress = new Progress(terminal, output, '{bar} streams: {value} of {total}, {read}', 0)
@@ -257,7 +257,7 @@ async function backUpData (
       : [],
     `backed up ${formatCount(streams, 'stream')} and ${
       formatCount(groups, 'group')
-    }, whose newest block is from ${newestBlockAt.toISOString()}: run ${run}, ${formatSize(bytes)} were new`
+    }, whose newest record is from ${newestBlockAt.toISOString()}: run ${run}, ${formatSize(bytes)} were new`
   ])
   if (missing.length > 0) {
     throw new Error(

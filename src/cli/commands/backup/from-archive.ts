@@ -15,7 +15,7 @@ export const archiveOptions = {
   ),
   'accept-erased': {
     type: 'boolean',
-    describe: 'with --archive: also skip blocks without data whose erasure the nodes have not signed there'
+    describe: 'with --archive: also skip records without data whose erasure the nodes have not signed there'
   }
 } as const
 
@@ -42,8 +42,8 @@ export function withArchive (
       onErased: ({ stream, from, to }) => {
         output.say({ event: 'erased', stream, from, to }, [
           to === from + 1
-            ? `the block at height ${from} has no data`
-            : `the blocks from height ${from} to ${to - 1} have no data`
+            ? `the record at height ${from} has no data`
+            : `the records from height ${from} to ${to - 1} have no data`
         ])
       },
       onFork: ({ stream, number }) => {

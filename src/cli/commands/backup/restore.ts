@@ -53,7 +53,7 @@ export const command = defineCommand(
         .option('accept-erased', {
           type: 'boolean',
           default: false,
-          describe: 'request the erasure of the blocks whose data was erased in the archive after the backup'
+          describe: 'request the erasure of the records whose data was erased in the archive after the backup'
         })
         .option('accept-loss', {
           type: 'boolean',
@@ -185,7 +185,7 @@ function describePlan (plan: RestorePlan, archive: string | undefined): string[]
         `${runs.size > 1 ? 'a part is ' : ''}${from == null ? 'in no run' : `from run ${from}`}`
       ),
       ...archived === 0 ? [] : [`leave ${formatCount(archived, 'segment')} in the archive`],
-      ...erased === 0 ? [] : [`erase ${formatCount(erased, 'block')} again`],
+      ...erased === 0 ? [] : [`erase ${formatCount(erased, 'record')} again`],
       ...trimmed === 0 ? [] : [`its retention will trim ${formatSize(trimmed)} unless you pass --no-retention`]
     ].join('; ')
   }
@@ -315,5 +315,5 @@ function whatIsRestored (name: string, parts: readonly PlannedStream[]): string 
     return formatCount(others.length + 1, 'partition')
   }
 
-  return `the blocks ${first.name === name ? '' : `of ${first.name} `}below height ${first.cut}`
+  return `the records ${first.name === name ? '' : `of ${first.name} `}below height ${first.cut}`
 }

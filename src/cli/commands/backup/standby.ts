@@ -12,19 +12,19 @@ const NAMED_MAX = 5
 /** Runs `backup --follow` until it is interrupted. */
 export async function runStandby (
   location: string,
-  { http, ...options }: FollowBackupOptions & { readonly http: HttpAddress | undefined },
+  { metrics, ...options }: FollowBackupOptions & { readonly metrics: HttpAddress | undefined },
   { client, terminal, output }: ClusterContext
 ): Promise<void> {
   let moment: Date | undefined
-  const meter = new PrometheusMeter({ process: http != null })
+  const meter = new PrometheusMeter({ process: metrics != null })
   meter.gauge(
     'catenary_standby_age_seconds',
     'Time since the moment up to which the standby has everything',
     () => moment == null ? [] : ageSecondsOf(moment)
   )
   const failures = meter.counter('catenary_standby_failures_total', 'Attempts to add a run that have failed')
-  const endpoint = http && new HttpEndpoint({
-    ...http,
+  const endpoint = metrics && new HttpEndpoint({
+    ...metrics,
     metrics: meter,
     unready: () => moment == null ? [`the backup ${describeContents(moment)}`] : [],
     unstoppable: () => []
@@ -73,7 +73,7 @@ function describeStatus ({ moment, written, error }: StandbyStatus): string[] {
   const { run, missing, disputed, holes } = written
   const lacked = [
     ...missing.map(name => `${name}, which doesn't answer`),
-    ...disputed.map(({ name, peerId }) => `blocks of ${name} that ${peerId} reports`),
+    ...disputed.map(({ name, peerId }) => `records of ${name} that ${peerId} reports`),
     ...holes.map(({ name, from, to }) => `the heights ${from} to ${to - 1} of ${name}, which no node has`)
   ]
   const more = lacked.length > NAMED_MAX ? `; and ${lacked.length - NAMED_MAX} more` : ''

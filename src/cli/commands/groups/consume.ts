@@ -1,7 +1,6 @@
 import { AnySignal, onAbort, unlessAborted } from '../../../base/abort.js'
 import { systemClock } from '../../../base/clock.js'
 import { ClosedError } from '../../../base/errors.js'
-import { contentOf } from '../../../client/read/block-content.js'
 import { numberOption, textOption } from '../../syntax/arguments.js'
 import { defineCommand } from '../../command.js'
 import { groupOptionsOf, placeWords, whyPaused, withGroupOptions } from './group-arguments.js'
@@ -17,21 +16,21 @@ interface ConsumeArguments {
   readonly group: string
   /** the options with which the group is created if it doesn't exist yet */
   readonly options: GroupOptions
-  /** shell command that gets each block on standard input */
+  /** shell command that gets each record on standard input */
   readonly exec?: string
   readonly concurrency: number
-  /** maximum number of blocks, 0 for no limit */
+  /** maximum number of records, 0 for no limit */
   readonly limit: number
   readonly format?: string
 }
 
 const REASON_LENGTH_MAX = 1_000
-/** how often the lease of a waiting block is renewed */
+/** how often the lease of a waiting record is renewed */
 const WAIT_MS = 60_000
-/** how often the lease of a block is renewed while its command runs, which may take as long as it likes */
+/** how often the lease of a record is renewed while its command runs, which may take as long as it likes */
 const ALIVE_MS = 30_000
 
-export const command = defineCommand('consume <stream>', 'process blocks as a member of a group, until Ctrl-C', {
+export const command = defineCommand('consume <stream>', 'process records as a member of a group, until Ctrl-C', {
   example: 'orders --group billing --from start --exec ./bill.sh',
   required: '--group <group>',
   options: cli =>
@@ -51,18 +50,18 @@ export const command = defineCommand('consume <stream>', 'process blocks as a me
       .option(
         'exec',
         textOption(
-          'shell command that gets each block on standard input; if it fails, the block is redelivered later'
+          'shell command that gets each record on standard input; if it fails, the record is redelivered later'
         )
       )
       .option('author', authorOption)
       .option('concurrency', {
-        ...numberOption({ min: 1, max: 4_096, whole: true }, 'number of blocks to process concurrently'),
+        ...numberOption({ min: 1, max: 4_096, whole: true }, 'number of records to process concurrently'),
         default: 1
       })
       .option('limit', {
         ...numberOption(
-          { min: 0, max: Number.MAX_SAFE_INTEGER, unit: 'blocks', whole: true },
-          'maximum number of blocks; 0: no limit'
+          { min: 0, max: Number.MAX_SAFE_INTEGER, unit: 'records', whole: true },
+          'maximum number of records; 0: no limit'
         ),
         default: 0
       })
@@ -89,7 +88,7 @@ export const command = defineCommand('consume <stream>', 'process blocks as a me
   }
 })
 
-/** Consumes until it is interrupted or reaches the limit: prints the blocks, or passes each to a command. */
+/** Consumes until it is interrupted or reaches the limit: prints the records, or passes each to a command. */
 async function consume (
   client: Client,
   { stream: name, group, options, exec, concurrency, limit, format }: ConsumeArguments,
@@ -103,7 +102,7 @@ async function consume (
   const lineOf = lineMaker(stream, format, output)
   const handle = stream.group(group, options)
   let left = limit === 0 ? Infinity : limit
-  /** how many more blocks may begin: those of the limit that are neither done nor in progress */
+  /** how many more records may begin: those of the limit that are neither done nor in progress */
   let free = left
   let noShell: NoShellError | undefined
   let changed = new AbortController()
@@ -121,7 +120,7 @@ async function consume (
 
   await handle.consume(async delivery => {
     while (free === 0 && !signal.aborted) {
-      // The limit is taken up by blocks in progress. This block waits, because one of those may still fail.
+      // The limit is taken up by records in progress. This record waits, because one of those may still fail.
       await systemClock.delay(WAIT_MS, changed.signal)
       delivery.working()
     }
@@ -134,7 +133,7 @@ async function consume (
       if (exec == null) {
         await output.write(lineOf(delivery))
         if (interrupt.aborted && !(interrupt.reason instanceof ClosedError)) {
-          throw interrupt.reason // The program that reads the output has closed it, so the block was not printed.
+          throw interrupt.reason // The program that reads the output has closed it, so the record was not printed.
         }
       } else {
         await whileWorking(delivery, async () => {
@@ -151,7 +150,7 @@ async function consume (
       } else if (!interrupt.aborted || delivery.isSettled) {
         throw err
       }
-      // A block whose command couldn't start, or was ended by Ctrl-C, hasn't failed. Releasing it gives it to another
+      // A record whose command couldn't start, or was ended by Ctrl-C, hasn't failed. Releasing it gives it to another
       // member as if it had not been delivered.
       await delivery.release()
       return
@@ -174,7 +173,7 @@ async function consume (
   }
 }
 
-/** Returns the function that formats a delivered block for standard output. */
+/** Returns the function that formats a delivered record for standard output. */
 function lineMaker (
   stream: Stream,
   format: string | undefined,
@@ -185,11 +184,11 @@ function lineMaker (
 
   return delivery =>
     output.isJson
-      ? `${JSON.stringify(asObject(delivery, isRecord))}\n`
-      : Buffer.concat([Buffer.from(print(delivery.block, isRecord) as Uint8Array), Buffer.from('\n')])
+      ? delivery.record.toLine({ deliveries: delivery.deliveries, fence: delivery.fence })
+      : Buffer.concat([Buffer.from(print(delivery.record, isRecord) as Uint8Array), Buffer.from('\n')])
 }
 
-/** Renews the lease of a block for as long as `work` runs. */
+/** Renews the lease of a record for as long as `work` runs. */
 async function whileWorking (delivery: Delivery, work: () => Promise<void>): Promise<void> {
   const alive = setInterval(() => {
     delivery.working()
@@ -216,32 +215,18 @@ function reportPause (
   )
 }
 
-function asObject ({ block, deliveries, fence }: Delivery, isRecord: boolean): object {
-  const { height, token, timestamp, partition, partitions } = block
-
-  return {
-    ...partitions > 1 ? { partition } : {},
-    height,
-    token,
-    timestamp,
-    deliveries,
-    fence,
-    ...contentOf(block.data, isRecord)
-  }
-}
-
 /** @throws an error with the command's last output on standard error, if it fails; {@link NoShellError} */
 async function runCommand (
   command: string,
-  { block, deliveries, fence, signal }: Delivery,
+  { record, deliveries, fence, signal }: Delivery,
   stream: Stream,
   { cwd, env, stderr }: Terminal
 ): Promise<void> {
   const isRecord = stream.settings.content === 'records'
   const facts = {
-    CATENARY_PARTITION: String(block.partition),
-    CATENARY_HEIGHT: String(block.height),
-    CATENARY_TOKEN: block.token,
+    CATENARY_PARTITION: String(record.partition),
+    CATENARY_HEIGHT: String(record.height),
+    CATENARY_TOKEN: record.token,
     CATENARY_DELIVERIES: String(deliveries),
     CATENARY_FENCE: String(fence)
   }
@@ -254,7 +239,7 @@ async function runCommand (
   })
   // a command that doesn't read its input is no failure
   child.stdin?.on('error', () => {})
-  child.stdin?.end(valueOf(block, isRecord))
+  child.stdin?.end(valueOf(record, isRecord))
   const closed = new Promise<number | null>((resolve, reject) => {
     child.once('error', err => {
       reject(new NoShellError(err))

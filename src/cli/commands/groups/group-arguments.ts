@@ -14,13 +14,13 @@ interface NewGroup {
 export const maxDeliveriesOption = (min: number, about: string): ReturnType<typeof numberOption> =>
   numberOption(
     { min, max: 1_000, whole: true },
-    `deliveries after which a failed block becomes a dead letter${about}`
+    `deliveries after which a failed record becomes a dead letter${about}`
   )
 
 export const sessionTimeoutOption = (about = ''): ReturnType<typeof numberOption> =>
   durationOption(
     { min: '1s', max: '1d' },
-    `time of silence after which the blocks of a member are redelivered to others${about}`
+    `time of silence after which the records of a member are redelivered to others${about}`
   )
 
 /** Adds the settings of a new group. */
@@ -29,7 +29,7 @@ export const withGroupOptions = <T>(cli: Syntax<T>): Syntax<T & NewGroup> =>
     .option('order', {
       choices: ['any', 'key', 'strict'] as const,
       describe:
-        'order of a new group; any: to any free member; key: the blocks of each key in order; strict: all blocks in order [default: any]'
+        'order of a new group; any: to any free member; key: the records of each key in order; strict: all records in order [default: any]'
     })
     .option('max-deliveries', maxDeliveriesOption(1, ' [default: no limit]'))
     .option('session-timeout', sessionTimeoutOption(' [default: 30s]'))
@@ -62,7 +62,7 @@ export function whyPaused (
     return [`group ${group} is paused (${paused}). It resumes as soon as it has fewer dead letters`]
   }
   const next = resumesItself
-    ? 'It tries single blocks, and resumes once one succeeds'
+    ? 'It tries single records, and resumes once one succeeds'
     : `Resume it with: catenary group resume ${stream} ${group}`
 
   return paused === '' ? [] : [`group ${group} is paused (${paused}). ${next}`]

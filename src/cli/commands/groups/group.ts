@@ -37,13 +37,13 @@ const withHeights = (cli: Syntax): Syntax<{ stream: string, group: string, heigh
       type: 'string',
       array: true,
       default: [],
-      describe: 'heights of the blocks, or partition:height'
+      describe: 'heights of the records, or partition:height'
     })
     .option('all', { type: 'boolean', default: false, describe: 'all dead letters' })
 
 export const command = defineCommand('group', 'create, show and manage consumer groups', {
   commands: [
-    defineCommand('create <stream> <group>', 'create a group, whose members share the blocks of a stream', {
+    defineCommand('create <stream> <group>', 'create a group, whose members share the records of a stream', {
       example: 'orders billing --from start --order key',
       options: cli => withGroupOptions(withGroup(cli)),
       run: ({ stream, group, ...settings }) => async ({ client, terminal: { interrupt: signal }, output }) => {
@@ -150,12 +150,12 @@ export const command = defineCommand('group', 'create, show and manage consumer 
       options: withHeights,
       run: ({ stream, group, heights, all }) => settleDeadLetters('retry', stream, group, heightsOf(heights, all))
     }),
-    defineCommand('skip <stream> <group> [heights..]', 'discard dead letters, or skip other blocks', {
+    defineCommand('skip <stream> <group> [heights..]', 'discard dead letters, or skip other records', {
       example: 'orders billing 42',
       options: withHeights,
       run: ({ stream, group, heights, all }) => settleDeadLetters('skip', stream, group, heightsOf(heights, all))
     }),
-    defineCommand('reset <stream> <group>', "move a group's position; blocks that members hold are taken from them", {
+    defineCommand('reset <stream> <group>', "move a group's position; records that members hold are taken from them", {
       example: 'orders billing --to 24h',
       options: cli =>
         withGroup(cli)
@@ -174,7 +174,7 @@ export const command = defineCommand('group', 'create, show and manage consumer 
           await handle.reset(height, { dropDeadLetters, signal })
         }
         const words = `from ${placeWords(floor)} to ${height}${
-          leased > 0 ? `, cancelling ${formatCount(leased, 'block')} in flight` : ''
+          leased > 0 ? `, cancelling ${formatCount(leased, 'record')} in flight` : ''
         }`
         await output.summary({ group, from: floor, to: height, leased, moved: !dryRun }, [
           dryRun ? `would move group ${group} ${words}` : `moved group ${group} ${words}`
@@ -206,7 +206,7 @@ export const command = defineCommand('group', 'create, show and manage consumer 
         await output.result({ order, sessionTimeoutMs, maxDeliveries: most }, facts.toString())
       }
     }),
-    defineCommand('pause <stream> <group>', 'stop delivering blocks until the group is resumed', {
+    defineCommand('pause <stream> <group>', 'stop delivering records until the group is resumed', {
       example: 'orders billing',
       options: withGroup,
       run: ({ stream, group }) => async context => {
@@ -214,7 +214,7 @@ export const command = defineCommand('group', 'create, show and manage consumer 
         await context.output.summary({ group, paused: true }, [`paused group ${group}`])
       }
     }),
-    defineCommand('resume <stream> <group>', 'deliver blocks again', {
+    defineCommand('resume <stream> <group>', 'deliver records again', {
       example: 'orders billing',
       options: withGroup,
       run: ({ stream, group }) => async context => {
@@ -277,7 +277,7 @@ interface NamedBlock {
 /** @throws {UsageError} unless there are either heights or `--all` */
 function heightsOf (heights: readonly string[], all: boolean): NamedBlock[] {
   if (all === (heights.length > 0)) {
-    throw new UsageError('no blocks selected: give their heights, or --all')
+    throw new UsageError('no records selected: give their heights, or --all')
   }
 
   return heights.map(text => {
@@ -317,7 +317,7 @@ function settleDeadLetters (
     const heights = named.map(({ partition, height }) => partition == null ? height : `${partition}:${height}`)
     const blocks = heights.length === 0
       ? 'all dead letters'
-      : `${heights.length === 1 ? 'block' : 'blocks'} ${heights.join(', ')}`
+      : `${heights.length === 1 ? 'record' : 'records'} ${heights.join(', ')}`
     const report = await handle.info({ signal })
     await output.summary({ group, [how]: heights, paused: report.paused }, [
       `group ${group}: ${how === 'retry' ? 'redelivering' : 'skipped'} ${blocks}`,
@@ -344,7 +344,7 @@ function describeGroup (
     barrier,
     lost,
     deadLetters,
-    lagBlocks,
+    lagRecords,
     lagBytes,
     oldestMs,
     isEstimate
@@ -369,7 +369,7 @@ function describeGroup (
     { 'in flight': leased },
     { waiting },
     {
-      lag: `${isEstimate ? 'about ' : ''}${formatCount(lagBlocks, 'block')}, ${formatSize(lagBytes)}${
+      lag: `${isEstimate ? 'about ' : ''}${formatCount(lagRecords, 'record')}, ${formatSize(lagBytes)}${
         oldestMs == null ? '' : `, oldest written ${formatDuration(oldestMs)} ago`
       }`
     },
@@ -394,8 +394,8 @@ function describePartitions (report: GroupInfo): string {
     'lag',
     'dead letters'
   ])
-  report.partitions.forEach(({ members, floor, next, end, leased, lagBlocks, deadLetters }, partition) => {
-    table.push([partition, members, floor, next, end, leased, lagBlocks, deadLetters])
+  report.partitions.forEach(({ members, floor, next, end, leased, lagRecords, deadLetters }, partition) => {
+    table.push([partition, members, floor, next, end, leased, lagRecords, deadLetters])
   })
 
   return `\n\n${table.toString()}`
@@ -410,7 +410,7 @@ function stateWords (
   }
 ): string {
   if (paused !== '') {
-    return `${resumesItself ? 'trying single blocks until one succeeds' : 'paused'}: ${paused}`
+    return `${resumesItself ? 'trying single records until one succeeds' : 'paused'}: ${paused}`
   }
   if (full !== '') {
     return `full: ${full}`

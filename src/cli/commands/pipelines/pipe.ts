@@ -12,7 +12,7 @@ import { NoShellError, ShellCommand } from '../../process/shell-command.js'
 import { authorOption, authorOptionsOf, signOption } from '../../options/authors.js'
 import { onlyGiven } from '../../../base/undefined-options.js'
 import type { ChildProcessWithoutNullStreams } from 'node:child_process'
-import type { BlockData, Stream, StreamBlock } from '../../../api/surface.js'
+import type { RecordInput, Stream, StreamRecord } from '../../../api/surface.js'
 import type { Terminal } from '../../output/terminal.js'
 
 export const command = defineCommand(
@@ -33,7 +33,7 @@ export const command = defineCommand(
         .option(
           'exec',
           textOption(
-            'shell command that replies to each block, or value of a record, with a new one, or an empty one to leave it out; each is preceded by its length (4 bytes, little-endian)'
+            'shell command that replies to the value of each record with a new value, or an empty one to leave it out; each is preceded by its length (4 bytes, little-endian)'
           )
         )
         .conflicts('map', 'exec')
@@ -60,7 +60,7 @@ export const command = defineCommand(
             const loaded = command == null && map != null ? await loadMap(map, terminal) : undefined
             const options = {
               name,
-              map: command == null ? loaded : async (block: StreamBlock) => await command.map(block),
+              map: command == null ? loaded : async (block: StreamRecord) => await command.map(block),
               from: start,
               sign,
               ...await authorOptionsOf(author, { client, terminal, output }),
@@ -81,7 +81,7 @@ export const command = defineCommand(
           }
           await output.summary({ pipeline: name, upTo }, [
             `pipeline ${name} stopped${
-              upTo == null ? '' : `, with all blocks of ${from} below ${placeWords(upTo)} processed`
+              upTo == null ? '' : `, with all records of ${from} below ${placeWords(upTo)} processed`
             }`
           ])
         })
@@ -125,8 +125,8 @@ class MapCommand {
     this.#terminal = terminal
   }
 
-  async map (block: StreamBlock): Promise<BlockData | undefined> {
-    const record = this.#isOfRecords ? block.record() : undefined
+  async map (block: StreamRecord): Promise<RecordInput | undefined> {
+    const record = this.#isOfRecords ? block.parts() : undefined
     if (record != null && record.value == null && this.#makesRecords) {
       return record // an empty answer would leave the tombstone out, and its key would keep its value in the target
     }
@@ -217,7 +217,7 @@ class MapCommand {
 
   #tooMany (): Error {
     this.#wrong = new InvalidArgumentError(
-      'the command replied more than once to a block, so its replies can no longer be matched to blocks'
+      'the command replied more than once to a record, so its replies can no longer be matched to records'
     )
 
     return this.#wrong

@@ -55,7 +55,7 @@ export const command = defineCommand('pipeline', 'list, verify and delete pipeli
     }),
     defineCommand(
       'verify <stream> <pipeline>',
-      'verify that each block comes from one block of the source, in order and without duplicates',
+      'verify that each record comes from one record of the source, in order and without duplicates',
       {
         example: 'invoices billing --map invoice.js',
         options: cli =>
@@ -78,14 +78,14 @@ export const command = defineCommand('pipeline', 'list, verify and delete pipeli
     ),
     defineCommand(
       'delete <stream> <pipeline>',
-      'delete a pipeline and its position; the blocks that it wrote are kept',
+      'delete a pipeline and its position; the records that it wrote are kept',
       {
         example: 'invoices billing',
         options: withPipeline,
         run: ({ stream, pipeline }) => async ({ client, terminal: { interrupt: signal }, output }) => {
           await (await client.openStream(stream, { signal })).pipeline(pipeline).delete({ signal })
           await output.summary({ pipeline, deleted: true }, [
-            `deleted pipeline ${pipeline}; the blocks that it wrote were kept`
+            `deleted pipeline ${pipeline}; the records that it wrote were kept`
           ])
         }
       }
@@ -127,20 +127,20 @@ async function verifyPipeline (
     map: map == null ? undefined : await loadMap(map, terminal),
     signal
   }))
-  const { blocks, leftOut, notCheckable, ofLostBlocks, erased, isMapChecked } = report
+  const { records, leftOut, notCheckable, ofLostRecords, erased, isMapChecked } = report
   await output.result(
     report,
     [
       `verified ${
-        formatCount(blocks, 'block')
-      } of ${stream}: each comes from one block of the source, in order and without duplicates`,
-      `${formatCount(leftOut, 'block')} of the source left out`,
-      ...erased > 0 ? [`the data of ${formatCount(erased, 'block')} was erased`] : [],
+        formatCount(records, 'record')
+      } of ${stream}: each comes from one record of the source, in order and without duplicates`,
+      `${formatCount(leftOut, 'record')} of the source left out`,
+      ...erased > 0 ? [`the data of ${formatCount(erased, 'record')} was erased`] : [],
       ...notCheckable > 0
-        ? [`${formatCount(notCheckable, 'block')} not checked, because their source blocks were trimmed`]
+        ? [`${formatCount(notCheckable, 'record')} not checked, because their source records were trimmed`]
         : [],
-      ...ofLostBlocks > 0
-        ? [`${formatCount(ofLostBlocks, 'block')} not checked, because a recovery has cut off their source blocks`]
+      ...ofLostRecords > 0
+        ? [`${formatCount(ofLostRecords, 'record')} not checked, because a recovery has cut off their source records`]
         : [],
       isMapChecked ? 'the data matches the output of the map' : 'the data was not checked: give the map with --map'
     ].join('\n')

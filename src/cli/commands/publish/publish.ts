@@ -68,14 +68,14 @@ export const command = defineCommand(
             once,
             signal,
             onCheckpoint: ({ size }) => {
-              output.note(`published ${formatCount(size, 'block')} of ${name}`)
+              output.note(`published ${formatCount(size, 'record')} of ${name}`)
             },
             onFailure: err => {
               output.note(err.message)
             }
           })
         )
-        await output.summary({ origin, size: last?.size ?? 0 }, last == null ? [`${name} has no blocks yet`] : [])
+        await output.summary({ origin, size: last?.size ?? 0 }, last == null ? [`${name} has no records yet`] : [])
       }
   }
 )

@@ -7,10 +7,9 @@ import { numberOption, positionOption, textOption } from '../../syntax/arguments
 import { defineCommand } from '../../command.js'
 import { checkFormat, FORMAT_WORDS, parseFormat, valueOf } from '../../input/records.js'
 import { UsageError } from '../../syntax/usage-error.js'
-import { blockAsObject } from '../read.js'
 import { authorOption, authorOptionsOf, authorsOf, signOption } from '../../options/authors.js'
 import { onlyGiven } from '../../../base/undefined-options.js'
-import type { AppendResult, KeysOptions, StreamBlock, Table, WatchOptions } from '../../../api/surface.js'
+import type { AppendResult, KeysOptions, StreamRecord, Table, WatchOptions } from '../../../api/surface.js'
 import type { ClusterContext } from '../../command.js'
 import type { Syntax } from '../../syntax/syntax.js'
 import type { Output } from '../../output/terminal.js'
@@ -155,7 +154,7 @@ async function list (
   { terminal, output }: ClusterContext
 ): Promise<void> {
   const view = await table.view({ ...wanted, signal: terminal.interrupt })
-  const records = Array.from(view.values(), block => ({ block, key: block.record().key! }))
+  const records = Array.from(view.values(), block => ({ block, key: block.parts().key! }))
   await view.close()
   records.sort((a, b) => Buffer.compare(a.key, b.key))
 
@@ -176,8 +175,8 @@ async function watch (table: Table, options: WatchOptions, { terminal, output }:
     for await (const change of changes) {
       const { type } = change
       position = changes.position
-      if ('block' in change) {
-        const { block } = change
+      if ('record' in change) {
+        const { record: block } = change
         await output.write(output.isJson ? jsonLine(block, { type, position }) : formats[change.type](block, true))
       } else {
         await output.result({ type, position }, type)
@@ -196,6 +195,6 @@ async function watch (table: Table, options: WatchOptions, { terminal, output }:
   }
 }
 
-function jsonLine (block: StreamBlock, more = {}): Buffer {
-  return Buffer.from(`${JSON.stringify({ ...more, ...blockAsObject(block, true) })}\n`)
+function jsonLine (block: StreamRecord, more = {}): Buffer {
+  return Buffer.from(block.toLine(more))
 }

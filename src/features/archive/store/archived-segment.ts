@@ -367,7 +367,7 @@ export class ArchivedSegment {
     frames.forEach((frame, index) => {
       const before = frames[index - 1]
       if (before != null && follows(frame, before.end, before.lastHash, before.timestamp) != null) {
-        throw wrong(`has a frame at height ${frame.height} that doesn't follow on the one before`)
+        throw wrong(`has a batch at height ${frame.height} that doesn't follow on the one before`)
       }
       if (frame.kind === BlockKind.data && frame.end > this.#footer.dataEnd) {
         throw wrong('has data after the end in its footer')
@@ -445,7 +445,7 @@ export class ArchivedSegment {
     const path = tree.path(leaves(leafEnd) - 1, leaves(receipt.end))
     const root = path && leaf && rootOfPath(leaf, leaves(leafEnd) - 1, leaves(receipt.end), path)
     if (path == null || root == null || !bytesEqual(root, receipt.root)) {
-      throw this.damaged(`the anchors in its footer don't prove the block at height ${end - 1}`)
+      throw this.damaged(`the anchors in its footer don't prove the record at height ${end - 1}`)
     }
 
     return path
@@ -499,7 +499,7 @@ export class ArchivedSegment {
       for (let at = 0; at < expected.length; at += REQUEST_BYTES_MAX) {
         const piece = expected.subarray(at, at + REQUEST_BYTES_MAX)
         if (!bytesEqual(await this.#get({ from: offset + at, to: offset + at + piece.length }, signal), piece)) {
-          throw new InvalidProofError(`its ${part} doesn't match its blocks`)
+          throw new InvalidProofError(`its ${part} doesn't match its records`)
         }
       }
     }
@@ -520,7 +520,7 @@ export class ArchivedSegment {
         // returned different bytes at that time.
         !bytesEqual(sha256(rest.subarray(footerOffset - offset, -TRAILER_BYTES)), this.#footerDigest)
       ) {
-        throw new InvalidProofError("its footer doesn't match its blocks")
+        throw new InvalidProofError("its footer doesn't match its records")
       }
       await compare(rest, offset, 'token table or footer')
       this.#pageDigests = pageOffsets.slice(1).map((to, page) =>

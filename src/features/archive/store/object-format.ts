@@ -151,7 +151,7 @@ export function decodeFooter (bytes: Uint8Array, { descriptor, descriptorBytes }
   if (
     pageOffsets.at(-1)! - pageOffsets[0]! !== tokenTableBytes(blocks) || new Set(pageOffsets).size < pageOffsets.length
   ) {
-    throw new InvalidProofError(`its footer doesn't describe a token table of ${formatCount(blocks, 'block')}`)
+    throw new InvalidProofError(`its footer doesn't describe a token table of ${formatCount(blocks, 'record')}`)
   }
 
   return {
@@ -184,7 +184,7 @@ export async function verifiedFramesOf (bytes: Uint8Array): Promise<Frame[]> {
       await verifyAhead(frame)
     }
     if (!verifyFrame(frame)) {
-      throw new BrokenChainError("the hashes don't match the blocks", frame.height)
+      throw new BrokenChainError("the hashes don't match the records", frame.height)
     }
   }
 
@@ -296,7 +296,7 @@ export class ObjectEnding {
       this.#sealFrame == null || this.#last.end !== certificate.end || !bytesEqual(this.#last.hash, certificate.hash) ||
       !bytesEqual(this.#tree.root(), certificate.root)
     ) {
-      throw new BrokenChainError(`the frames don't end with the seal at height ${certificate.end - 1}`, this.#last.end)
+      throw new BrokenChainError(`the batches don't end with the seal at height ${certificate.end - 1}`, this.#last.end)
     }
     const pages = await this.#table.finish(clock)
     const pageLengths = new Uint8Array(pages.length * PAGE_LENGTH_BYTES)

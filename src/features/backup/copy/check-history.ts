@@ -62,7 +62,7 @@ export async function checkRecoveries (
 function otherHistory (before: BackedUpStream): Error {
   return lostBlocks(
     'the catalog',
-    `it lacks the backup's block at height ${
+    `it lacks the backup's record at height ${
       before.end - 1
     }. Either its nodes have returned from older disks, or another cluster was restored from this backup and has continued it`,
     before

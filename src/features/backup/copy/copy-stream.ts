@@ -393,7 +393,7 @@ async function copyRange (
   const signed = new Map([...seals!.map(({ certificate }) => certificate), receipt!].map(each => [each.end, each]))
   const finish = async (): Promise<void> => {
     if (writer != null && !equals(signed.get(at)?.hash ?? new Uint8Array(0), lastHash)) {
-      throw new BrokenChainError(`a node sent other blocks of ${stream.name} than its shards have signed`, at - 1)
+      throw new BrokenChainError(`a node sent other records of ${stream.name} than its copies have signed`, at - 1)
     }
     await writer?.finish(signed.get(at))
   }
@@ -408,7 +408,7 @@ async function copyRange (
         continue
       }
       if (at === from && after != null && !equals(frames[0]!.prevHash, after.hash)) {
-        throw lostBlocks(stream.name, `its blocks below height ${batch.from} are not those in ${after.path}`)
+        throw lostBlocks(stream.name, `its records below height ${batch.from} are not those in ${after.path}`)
       }
       if (writer?.number !== batch.number) {
         await finish()

@@ -11,9 +11,9 @@ import type { BackedUpStream } from '../folder/manifest.js'
 export function lostBlocks (stream: string, evidence: string, before?: BackedUpStream): InvalidBackupError {
   const doubt = before?.unsigned == null
     ? ''
-    : ' The last run is from stopped nodes, so these blocks may never have been acknowledged.'
+    : ' The last run is from stopped nodes, so these records may never have been acknowledged.'
 
   return new InvalidBackupError(
-    `the cluster has lost blocks of ${stream}: ${evidence}.${doubt} This backup may have the only copy of them, so keep it, and back up to another directory from now on`
+    `the cluster has lost records of ${stream}: ${evidence}.${doubt} This backup may have the only copy of them, so keep it, and back up to another directory from now on`
   )
 }

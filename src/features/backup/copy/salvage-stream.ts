@@ -230,7 +230,7 @@ async function copySegment (
     if (certificate != null) {
       throw lostBlocks(
         segment.descriptor.settings.name,
-        `it is sealed at height ${end - 1}, and the backup has more blocks`
+        `it is sealed at height ${end - 1}, and the backup has more records`
       )
     }
     return hash
@@ -244,7 +244,7 @@ async function copySegment (
       if (!verifyFrame(frame) || !bytesEqual(frame.prevHash, hash)) {
         throw lostBlocks(
           segment.descriptor.settings.name,
-          `its block at height ${writer.end} is damaged, or doesn't follow the backup's`
+          `its record at height ${writer.end} is damaged, or doesn't follow the backup's`
         )
       }
       await writer.write([frame])

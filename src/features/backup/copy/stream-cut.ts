@@ -138,7 +138,7 @@ export async function completeCut (
   const isCheckedLater = stored != null && before != null && end > before.end &&
     receipt.segment === lastBlockOf(before)?.segment
   if (before != null && before.end > from && !isCheckedLater && !await continues(stream, before, all, signal)) {
-    throw lostBlocks(stream.name, `its block at height ${before.end - 1} is not the one in the backup`, before)
+    throw lostBlocks(stream.name, `its record at height ${before.end - 1} is not the one in the backup`, before)
   }
 
   return { ...at, seals }

@@ -16,7 +16,7 @@ export type BackupRun =
     readonly groups: number,
     /** names of the streams that were unavailable, and aren't in this run */
     readonly missing: readonly string[],
-    /** the blocks that the run lacks, because no node had them */
+    /** the records that the run lacks, because no node had them */
     readonly holes: readonly BackupHole[],
     /** why the run may have only some records of a transaction; absent if it has each one completely or not at all */
     readonly torn?: string

@@ -140,7 +140,7 @@ export function lastSegmentOf (stream: BackedUpStream): SegmentId | undefined {
   return lastBlockOf(stream)?.segment ?? (firstSegment === 0 ? id : certificate && hashToId(certificate.hash))
 }
 
-/** Blocks that a run lacks, because no node had their segments. */
+/** Records that a run lacks, because no node had their segments. */
 export interface BackupHole extends HeightRange {
   /** name of the stream */
   readonly name: string

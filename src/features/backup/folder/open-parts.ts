@@ -62,7 +62,7 @@ export async function* readParts (
         at += length
       }
       if (at === 0) {
-        throw folder.damaged(key, `it has no valid frame at height ${last?.end ?? from}`)
+        throw folder.damaged(key, `it has no valid batch at height ${last?.end ?? from}`)
       }
       offset += at
       yield { bytes: bytes.subarray(0, at), frames }
@@ -111,7 +111,7 @@ export async function hashBelow (folder: BackupFolder, parts: readonly OpenPart[
     }
   }
 
-  throw folder.damaged(part.key, `it has no frame that ends at height ${end}`)
+  throw folder.damaged(part.key, `it has no batch that ends at height ${end}`)
 }
 
 /**
@@ -149,7 +149,7 @@ function checked (bytes: Uint8Array, last: ChainEnd | undefined): Frame | string
     const frame = parseFrame(bytes)
     const fault = last == null ? undefined : follows(frame, last.end, last.lastHash, last.timestamp)
 
-    return fault ?? (verifyFrame(frame) ? frame : `the hashes of the blocks from height ${frame.height} on are wrong`)
+    return fault ?? (verifyFrame(frame) ? frame : `the hashes of the records from height ${frame.height} on are wrong`)
   } catch (err) {
     if (!(err instanceof CatenaryError)) {
       throw err

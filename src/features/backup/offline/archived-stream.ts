@@ -2,7 +2,7 @@ import { streamPrefix } from '../../archive/store/layout.js'
 import { unlessAborted } from '../../../base/abort.js'
 import {
   ArchiveDamagedError,
-  BlockNotFoundError,
+  RecordNotFoundError,
   BrokenChainError,
   ErasedError,
   InvalidArgumentError,
@@ -32,7 +32,7 @@ import {
   verifyFrame,
   withoutData
 } from '../../../chain/index.js'
-import { toBlocks, VerifiedBatch } from '../../../client/read/block.js'
+import { toBlocks, VerifiedBatch } from '../../../client/read/stream-record.js'
 import { bySegment, survivorsIn } from '../../../client/read/generation-reader.js'
 import { SurvivorBatch } from '../../../client/read/survivor-batch.js'
 import { HEIGHTS_AHEAD_MAX, mayBeTime, timeAsHeightError, timestampOf } from '../../../client/read/place.js'
@@ -66,7 +66,7 @@ import type {
 } from '../../../chain/index.js'
 import type { SegmentCopy, StreamSource } from '../../../client/admin/stream-source.js'
 import type { CallOptions } from '../../../client/options.js'
-import type { StreamBlock } from '../../../client/read/block.js'
+import type { StreamRecord } from '../../../client/read/stream-record.js'
 import type { ProveOptions, ReadOptions, VerifyOptions } from '../../../client/read/read-options.js'
 import type { ReadBatch } from '../../../client/read/survivor-batch.js'
 import type { VerifyResult } from '../../../client/read/verify.js'
@@ -86,12 +86,12 @@ export interface ArchivedVerifyOptions extends Pick<VerifyOptions, 'onProgress' 
 
 export interface ArchivedVerifyResult extends VerifyResult {
   /**
-   * The token of the last data block; undefined if there is none. A reader can't tell whether a bucket withholds its
+   * The token of the last record; undefined if there is none. A reader can't tell whether a bucket withholds its
    * newest objects, so compare this with a token from another source.
    */
   readonly token: string | undefined
   /**
-   * For a partition other than partition 0: the id of the stream that it belongs to. It is only set if the shards of
+   * For a partition other than partition 0: the id of the stream that it belongs to. It is only set if the copies of
    * that stream have confirmed that the partition is theirs.
    */
   readonly partitionOf?: StreamId
@@ -143,8 +143,8 @@ export interface ArchivedStreamParts extends StoredEvidence {
  * verified along the chain of hashes and signatures that begins with the stream's id.
  *
  * All calls throw `ArchiveUnavailableError` if the store fails, and `ArchiveDamagedError` if an object is missing or
- * damaged: they never skip blocks. They throw `TrimmedError` for a trimmed position, and `BrokenChainError` for a block
- * without data, unless its shards have signed its erasure, or the archive was opened with `acceptErased`.
+ * damaged: they never skip records. They throw `TrimmedError` for a trimmed position, and `BrokenChainError` for a
+ * record without data, unless its copies have signed its erasure, or the archive was opened with `acceptErased`.
  */
 export class ArchivedStream {
   readonly id: StreamId
@@ -206,7 +206,7 @@ export class ArchivedStream {
     return this.#newest.descriptor.settings
   }
 
-  /** the height after the last stored block of any kind */
+  /** the height after the last stored record of any kind */
   get end (): Height {
     return this.#last?.receipt?.end ?? this.#seals.at(-1)?.certificate.end ?? 0
   }
@@ -222,12 +222,12 @@ export class ArchivedStream {
     return seals
   }
 
-  /** Yields the data blocks in order, up to the last stored one. */
-  stream (options?: ArchivedReadOptions): AsyncGenerator<StreamBlock, void, undefined> {
+  /** Yields the records in order, up to the last stored one. */
+  stream (options?: ArchivedReadOptions): AsyncGenerator<StreamRecord, void, undefined> {
     return toBlocks(this.batches(options))
   }
 
-  /** Like `stream`, but yields the blocks of up to 1 MiB of frames at a time. */
+  /** Like `stream`, but yields the records of up to 1 MiB of batches at a time. */
   batches (options: ArchivedReadOptions = {}): AsyncGenerator<ReadBatch, void, undefined> {
     const checked = checkedRange(READ_OPTIONS.of(options), 'until')
     checkStart(checked)
@@ -249,12 +249,12 @@ export class ArchivedStream {
     }, authors)
   }
 
-  /** Returns the block with a token. @throws {BlockNotFoundError} {@link ErasedError} if its data was erased */
-  async fetch (blockToken: string, options: CallOptions & AuthorsOption = {}): Promise<StreamBlock> {
+  /** Returns the record with a token. @throws {RecordNotFoundError} {@link ErasedError} if its data was erased */
+  async fetch (blockToken: string, options: CallOptions & AuthorsOption = {}): Promise<StreamRecord> {
     const { authors, signal } = FETCH_OPTIONS.of(options)
     const at = await unlessAborted(this.#heightOf(token.needed.check(blockToken, 'fetch: token')), signal)
     for await (const batch of this.#batches(at, at + 1, signal)) {
-      const [block] = new VerifiedBatch({ ...batch, withErased: true }).blocks()
+      const [block] = new VerifiedBatch({ ...batch, withErased: true }).records()
       if (block?.isErased === true) {
         throw new ErasedError(at)
       }
@@ -266,11 +266,11 @@ export class ArchivedStream {
       }
     }
 
-    throw new BlockNotFoundError(blockToken)
+    throw new RecordNotFoundError(blockToken)
   }
 
   /**
-   * Returns the height of the first block that isn't older than `time`; the stream's `end` if there is no such block.
+   * Returns the height of the first record that isn't older than `time`; the stream's `end` if there is no such record.
    *
    * @param time - a Date, microseconds since 1970, or text: a date, a time or an age
    */
@@ -289,10 +289,10 @@ export class ArchivedStream {
   }
 
   /**
-   * Creates a proof of the block with a token, or of blocks at heights, like `prove` of a cluster's stream. It contains
-   * at most the blocks of one segment, and is verified before it is returned.
+   * Creates a proof of the record with a token, or of records at heights, like `prove` of a cluster's stream. It
+   * contains at most the records of one segment, and is verified before it is returned.
    *
-   * @throws {BlockNotFoundError} {@link TooLargeError}
+   * @throws {RecordNotFoundError} {@link TooLargeError}
    */
   async prove (blocks: string | ArchivedProveOptions): Promise<Proof> {
     const { height: from, count, signal } = PROVE_OPTIONS.of(
@@ -385,9 +385,9 @@ export class ArchivedStream {
       genesis: true,
       locked: this.#newest.descriptor.number < seals.length,
       segments: Math.max(0, this.#count - kept.number),
-      frames,
+      batches: frames,
       bytes,
-      blocks,
+      entries: blocks,
       erased,
       certificates: seals.length,
       recoveries: [...link?.seals ?? [], ...seals].flatMap(seal => recoveryOf(seal) ?? []),
@@ -538,9 +538,9 @@ export class ArchivedStream {
     const refused = await this.#firstRefused(ranges)
     if (refused != null) {
       throw new BrokenChainError(
-        `the blocks from there to height ${
+        `the records from there to height ${
           refused.to - 1
-        } lack their data, and no majority of their shards has signed their erasure here, so it may have been stripped. If it was erased, pass --accept-erased, or the option acceptErased`,
+        } lack their data, and no majority of their copies has signed their erasure here, so it may have been stripped. If it was erased, pass --accept-erased, or the option acceptErased`,
         refused.from
       )
     }
@@ -618,7 +618,7 @@ export class ArchivedStream {
   /**
    * Returns a height, or the first kept height if only control blocks were trimmed between the two.
    *
-   * @throws {LostBlocksError} {@link TrimmedError}
+   * @throws {LostRecordsError} {@link TrimmedError}
    */
   #checkedHeight (height: Height): Height {
     const loss = lossBefore(this.#seals.flatMap(seal => recoveryOf(seal) ?? []), height)
@@ -762,7 +762,7 @@ export class ArchivedStream {
    * so that damage is reported instead.
    */
   #notFound (what: string): Error {
-    return this.#parts.source.damage ?? new BlockNotFoundError(what)
+    return this.#parts.source.damage ?? new RecordNotFoundError(what)
   }
 }
 

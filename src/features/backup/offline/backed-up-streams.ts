@@ -53,7 +53,7 @@ function refusingUnsigned (
   { name, end }: BackedUpStream
 ): StreamSource<SegmentCopy> {
   const damage = new BrokenChainError(
-    `the last blocks of ${name} come from the files of stopped nodes, so no majority has signed them. To get them anyway, use read --accept-unsigned, or the option acceptUnsigned`,
+    `the last records of ${name} come from the files of stopped nodes, so no majority has signed them. To get them anyway, use read --accept-unsigned, or the option acceptUnsigned`,
     end - 1
   )
 

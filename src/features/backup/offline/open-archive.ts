@@ -3,7 +3,7 @@ import { ArchivedSegment } from '../../archive/store/archived-segment.js'
 import { checkMarker, listEvidence, listStream } from '../../archive/store/layout.js'
 import { openStore } from '../../archive/store/open-store.js'
 import { systemClock } from '../../../base/clock.js'
-import { BlockNotFoundError, InvalidArgumentError } from '../../../base/errors.js'
+import { RecordNotFoundError, InvalidArgumentError } from '../../../base/errors.js'
 import { abortSignal, callback, flag, listOf, objectWith, Options, whole } from '../../../base/options.js'
 import {
   decodeGenesis,
@@ -35,18 +35,18 @@ export interface OpenArchiveOptions {
    */
   readonly history?: string
   /**
-   * Blocks that lack their data are skipped if a majority of their shards has signed their erasure, and otherwise fail
+   * Records that lack their data are skipped if a majority of their copies has signed their erasure, and otherwise fail
    * the call. With this option, they are skipped in either case. Use it with care, because the data may never have been
    * erased: anyone who controls the bucket could have removed it. @default false
    */
   readonly acceptErased?: boolean | undefined
   /**
-   * No majority has signed the last blocks in a backup of stopped nodes, so a call that reaches them fails. With this
-   * option, they are read too, although anyone who controls the backup could have made them up. The blocks of their
+   * No majority has signed the last records in a backup of stopped nodes, so a call that reaches them fails. With this
+   * option, they are read too, although anyone who controls the backup could have made them up. The records of their
    * segment can't be proven then. @default false
    */
   readonly acceptUnsigned?: boolean | undefined
-  /** is called with the heights `[from, to)` of the blocks without data that a call skips */
+  /** is called with the heights `[from, to)` of the records without data that a call skips */
   readonly onErased?: ((heights: HeightRange & { readonly stream: StreamId }) => void) | undefined
   /**
    * Is called when an opened stream has two histories in the archive, with the segment at which they diverge. The
@@ -245,7 +245,7 @@ export class Archive implements AsyncDisposable {
     }
   }
 
-  /** Opens the stream that has a token's segment. It may have to open all streams. @throws {BlockNotFoundError} */
+  /** Opens the stream that has a token's segment. It may have to open all streams. @throws {RecordNotFoundError} */
   async openStreamOf (blockToken: string, { signal }: CallOptions = {}): Promise<ArchivedStream> {
     const [segment] = token.needed.check(blockToken, 'openStreamOf: token').split('.') as [string]
     let failure: Error | undefined
@@ -261,7 +261,7 @@ export class Archive implements AsyncDisposable {
       }
     }
 
-    throw failure ?? new BlockNotFoundError(blockToken)
+    throw failure ?? new RecordNotFoundError(blockToken)
   }
 
   /** Ends all reads, and closes the connections. */

@@ -93,7 +93,7 @@ export async function openSegment (
     }
   }
   if (last?.end !== receipt.end || !bytesEqual(last.lastHash, receipt.hash)) {
-    throw new BrokenChainError('the shards have signed other blocks', receipt.end - 1)
+    throw new BrokenChainError('the copies have signed other records', receipt.end - 1)
   }
   const framesIn = async (piece: { readonly bytes: Uint8Array } | undefined): Promise<Frame[]> =>
     piece == null ? [] : await verifiedFramesOf(piece.bytes)

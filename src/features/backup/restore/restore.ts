@@ -62,7 +62,7 @@ const RESTORE_OPTIONS = new Options(
 
 /**
  * Restores the streams that wait for a restore, and repairs those that are damaged. They keep their ids, tokens and
- * times: a recovery key seals each stream after its last remaining block, and the stream continues after a gap in its
+ * times: a recovery key seals each stream after its last remaining record, and the stream continues after a gap in its
  * heights. A stream accepts writes once its last segment is back, and older segments follow. Finally the cluster is
  * backed up to the same location. Repeat the call to finish an interrupted restore.
  *

@@ -36,8 +36,8 @@ export interface RestoreOptions {
    */
   readonly takeOver?: boolean | undefined
   /**
-   * Accepts an archive in which blocks lack their data although the restored catalog has no erasure of them. That
-   * happens if they were erased after the backup was made. The restore requests the erasure of these blocks again.
+   * Accepts an archive in which records lack their data although the restored catalog has no erasure of them. That
+   * happens if they were erased after the backup was made. The restore requests the erasure of these records again.
    * @default false
    */
   readonly acceptErased?: boolean | undefined
@@ -57,7 +57,7 @@ export interface RestoreOptions {
    */
   readonly retention?: boolean
   /**
-   * A recovery leaves a gap in the heights, so that no lost block's height is used again. This option adds the given
+   * A recovery leaves a gap in the heights, so that no lost record's height is used again. This option adds the given
    * number of heights to that gap. @default 0
    */
   readonly skip?: number | undefined
@@ -95,10 +95,10 @@ export interface PlannedStream extends StreamPart {
   readonly action: 'restore' | 'return' | 'recover' | 'complete'
   /**
    * The number of the run from which the stream is restored. It is undefined if no run has the stream, which then only
-   * keeps the blocks that the nodes still have.
+   * keeps the records that the nodes still have.
    */
   readonly run: number | undefined
-  /** the height after the last block that the restored stream keeps */
+  /** the height after the last record that the restored stream keeps */
   readonly cut: Height
   /** size of the backed-up segments that its retention will trim immediately, in bytes */
   readonly trimmedBytes: number
@@ -114,7 +114,7 @@ export interface PlannedStream extends StreamPart {
    * work, so its results and dead letters are lost.
    */
   readonly maySkip: boolean
-  /** the blocks whose erasure is requested again, because the archive lacks their data */
+  /** the records whose erasure is requested again, because the archive lacks their data */
   readonly erased: readonly HeightRange[]
 }
 

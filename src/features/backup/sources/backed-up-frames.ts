@@ -144,7 +144,7 @@ async function* framesInFiles (
       for (const frame of frames) {
         if (frame.end >= end && !bytesEqual(frame.lastHash, endHash)) {
           const { key } = object?.object ?? parts.at(-1)!
-          throw folder.damaged(key, `the last block below height ${end} isn't the one that the shards signed`)
+          throw folder.damaged(key, `the last record below height ${end} isn't the one that the copies signed`)
         }
         if (hasParts && frame.kind === BlockKind.data) {
           frame.codec = stream.codec

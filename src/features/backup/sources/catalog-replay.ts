@@ -67,7 +67,7 @@ export async function applyNew (
     throw new StreamUnavailableError(
       catalog.id,
       [],
-      [`a node ended the catalog at height ${end}, but most of its shards have ${formatCount(witnessed, 'block')}`]
+      [`a node ended the catalog at height ${end}, but most of its copies have ${formatCount(witnessed, 'record')}`]
     )
   }
 }

@@ -78,7 +78,7 @@ function settleDoneAt (
   const stopped = taken.some(isStopped) ? taken.filter(isStopped) : []
   const done = stopped.length === 0 ? taken : taken.filter(delivery => !stopped.includes(delivery))
   member.settle(done, 'done').then(({ lost }) => {
-    const refused = lost.length === 0 ? [] : done.filter(({ block: { height } }) => isIn(lost, height))
+    const refused = lost.length === 0 ? [] : done.filter(({ record: { height } }) => isIn(lost, height))
     if (refused.length > 0) {
       onError(refused[0]!.lossReason, refused) // Another member has these blocks now.
     }
@@ -148,8 +148,8 @@ export function warnOnce (group: string): NonNullable<ConsumeOptions['onError']>
   return err => {
     const isLate = err instanceof LeaseLostError
     const what = isLate
-      ? `a handler of group ${group} ended too late, and its blocks are delivered again`
-      : `a handler of group ${group} failed, and its blocks are handed out again`
+      ? `a handler of group ${group} ended too late, and its records are delivered again`
+      : `a handler of group ${group} failed, and its records are handed out again`
     if (!reported.has(what)) {
       reported.add(what)
       warn(

@@ -26,7 +26,7 @@ import { warn } from '../../../base/warn.js'
 import {
   CompactedError,
   InvalidArgumentError,
-  LostBlocksError,
+  LostRecordsError,
   ProducerForgottenError,
   SequenceGapError,
   SequenceTakenError,
@@ -36,7 +36,7 @@ import { splitAtGaps } from '../rules/nearby.js'
 import { addCopier } from '../../pipelines/client/add-copier.js'
 import { producerNameInSeries } from '../../pipelines/client/derived.js'
 import { recordOrigin, openOrCreate, openPipelineStream } from '../../pipelines/client/own-stream.js'
-import { bytesFor } from '../../../client/write/block-data.js'
+import { bytesFor } from '../../../client/write/record-input.js'
 import { copiedHeaders } from '../../../client/write/copied-record.js'
 import { DEADLINE_MS } from '../../../client/write/write-options.js'
 import { blockBytesMaxOf } from '../../../client/write/frame-size.js'
@@ -46,7 +46,7 @@ import { deadLetterWriterName } from './dead-letter-writer-name.js'
 import type { Height, Sequence, StreamId } from '../../../chain/index.js'
 import type { DeadLetter } from '../protocol/service.js'
 import type { ResolvedClientOptions } from '../../../client/options.js'
-import type { StreamBlock } from '../../../client/read/block.js'
+import type { StreamRecord } from '../../../client/read/stream-record.js'
 import type { AppendContext } from '../../../client/write/append-queue.js'
 import type { Producer } from '../../../client/write/sequence-writer.js'
 import type { Partition, StreamsOfCluster } from '../../../client/partition.js'
@@ -62,7 +62,7 @@ const BATCH_BYTES = 4 * 1024 * 1024
 
 interface LetterWithBlock {
   readonly letter: DeadLetter
-  readonly block?: StreamBlock
+  readonly block?: StreamRecord
 }
 
 /** A dead letter in the form in which it is written to the target stream. */
@@ -71,7 +71,7 @@ interface LetterCopy {
   readonly sequence: Sequence
   readonly data: Uint8Array
   /** the codec of the original */
-  readonly codec: StreamBlock['codec']
+  readonly codec: StreamRecord['codec']
   readonly sign: boolean
 }
 
@@ -417,12 +417,12 @@ export class DeadLetters {
    * Encodes the copy of a dead letter. Every member computes the same bytes for it, so that the target recognizes a
    * repeated write.
    */
-  async #dataOf (letter: DeadLetter, block: StreamBlock | undefined, signal: AbortSignal): Promise<Uint8Array> {
+  async #dataOf (letter: DeadLetter, block: StreamRecord | undefined, signal: AbortSignal): Promise<Uint8Array> {
     const { source, group, headersOf, omitsContent = false } = this.#options
     if (this.#target.settings.content !== 'records') {
       return block?.data ?? new Uint8Array()
     }
-    const record = source.settings.content === 'records' ? block?.record() : undefined
+    const record = source.settings.content === 'records' ? block?.parts() : undefined
     const { height, deliveries, reason, timestamp } = letter
     const origin = {
       stream: source.name,
@@ -456,7 +456,7 @@ export class DeadLetters {
     }
     if (!fits()) {
       throw new InvalidArgumentError(
-        `The copy of height ${height} has ${bytes} bytes, more than ${this.#target.name} accepts. Raise that stream's blockBytesMax`
+        `The copy of height ${height} has ${bytes} bytes, more than ${this.#target.name} accepts. Raise that stream's recordBytesMax`
       )
     }
 
@@ -479,7 +479,7 @@ export class DeadLetters {
           yield* this.#takeWithBlocks(left, signal)
         } catch (err) {
           signal.throwIfAborted()
-          if (!(err instanceof TrimmedError || err instanceof LostBlocksError || err instanceof CompactedError)) {
+          if (!(err instanceof TrimmedError || err instanceof LostRecordsError || err instanceof CompactedError)) {
             failures.push(err)
             break
           }
@@ -492,7 +492,7 @@ export class DeadLetters {
   /** Reads the blocks of nearby dead letters with one request, and removes each letter that it yields from `left`. */
   async *#takeWithBlocks (left: DeadLetter[], signal: AbortSignal): AsyncGenerator<LetterWithBlock, void, undefined> {
     for await (const batch of this.#options.source.decided(left[0]!.height, left.at(-1)!.height + 1, signal)) {
-      for (const block of batch.blocks()) {
+      for (const block of batch.records()) {
         for (let letter = left[0]; letter != null && letter.height <= block.height; letter = left[0]) {
           left.shift()
           const isGone = block.isErased || this.#options.isHidden?.(block.height) === true
@@ -510,7 +510,7 @@ async function openTarget ({ target, source, streams }: DeadLettersOptions, sign
   const opened = await openOrCreate(streams, target, {
     replication,
     // The target gets the highest size limit, because a copy needs room for its additional headers.
-    blockBytesMax: LARGE_BLOCK_BYTES_MAX,
+    recordBytesMax: LARGE_BLOCK_BYTES_MAX,
     writers,
     readers,
     admins: [...new Set([...admins, streams.peerId])]

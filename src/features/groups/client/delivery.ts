@@ -3,11 +3,11 @@ import { custom, milliseconds, Options } from '../../../base/options.js'
 import type { OptionTable } from '../../../base/options.js'
 import type { HeightRange, StreamId } from '../../../chain/index.js'
 import type { SubscriptionEvent, Settlement } from '../protocol/service.js'
-import type { StreamBlock } from '../../../client/read/block.js'
+import type { StreamRecord } from '../../../client/read/stream-record.js'
 
 export interface NackOptions {
   /**
-   * the delay before redelivery, in ms @default 1000, doubled with each further failure of the block, up to 5 minutes
+   * the delay before redelivery, in ms @default 1000, doubled with each further failure of the record, up to 5 minutes
    */
   readonly delayMs?: number | undefined
   /** reason of the failure; a dead letter keeps the first 200 characters */
@@ -58,11 +58,11 @@ export interface Holder {
 }
 
 /**
- * A block that a group has delivered to this member. No other member gets it until it is settled or its lease is lost.
+ * A record that a group has delivered to this member. No other member gets it until it is settled or its lease is lost.
  * It can be settled once.
  */
 export class Delivery<T = unknown> {
-  readonly block: StreamBlock<T | null>
+  readonly record: StreamRecord<T | null>
   /** the lease with which the member got the block @internal */
   lease: Lease
   /** the hash of the block's key; 0 if the block needn't wait for other blocks @internal */
@@ -89,8 +89,8 @@ export class Delivery<T = unknown> {
   #ending: AbortController | undefined
 
   /** @internal */
-  constructor (block: StreamBlock<T | null>, lease: Lease, key: number, holder: Holder) {
-    this.block = block
+  constructor (block: StreamRecord<T | null>, lease: Lease, key: number, holder: Holder) {
+    this.record = block
     this.lease = lease
     this.key = key
     this.holder = holder
@@ -102,17 +102,17 @@ export class Delivery<T = unknown> {
   }
 
   /**
-   * A fencing token, which grows each time the block is delivered. In an ordered group, it also never decreases from
-   * one block of a key to the next. If a database saves the token with each change and rejects smaller tokens, a member
-   * that has lost the block without noticing can't overwrite newer results.
+   * A fencing token, which grows each time the record is delivered. In an ordered group, it also never decreases from
+   * one record of a key to the next. If a database saves the token with each change and rejects smaller tokens, a
+   * member that has lost the record without noticing can't overwrite newer results.
    */
   get fence (): number {
     return this.lease.fence
   }
 
   /**
-   * Aborts when other members may get the block, because the group has taken it back, or the handler takes longer than
-   * `maxHandleMs`. A handler that uses this signal should then stop. Unless the handler has called `ack()`, the block
+   * Aborts when other members may get the record, because the group has taken it back, or the handler takes longer than
+   * `maxHandleMs`. A handler that uses this signal should then stop. Unless the handler has called `ack()`, the record
    * is delivered again even if the handler returns normally.
    */
   get signal (): AbortSignal {
@@ -126,7 +126,7 @@ export class Delivery<T = unknown> {
     return this.#ending.signal
   }
 
-  /** true if another member may have the block */
+  /** true if another member may have the record */
   get isLost (): boolean {
     return this.#lost != null
   }
@@ -136,31 +136,31 @@ export class Delivery<T = unknown> {
   }
 
   /**
-   * Acknowledges the block, and resolves once the group has committed the acknowledgement. It also resolves if another
-   * member got the block meanwhile and has finished it.
+   * Acknowledges the record, and resolves once the group has committed the acknowledgement. It also resolves if another
+   * member got the record meanwhile and has finished it.
    *
-   * @throws {LeaseLostError} if another member has the block now
+   * @throws {LeaseLostError} if another member has the record now
    */
   async ack (): Promise<void> {
     await this.#once('done')
   }
 
-  /** Reports a failure: the block is redelivered after a delay. */
+  /** Reports a failure: the record is redelivered after a delay. */
   async nack (options?: NackOptions): Promise<void> {
     const { delayMs, reason } = NACK_OPTIONS.of(options)
     await this.#once('failed', { delayMs, reason: toldReason(reason) })
   }
 
-  /** Returns the block to the group as if it had not been delivered. */
+  /** Returns the record to the group as if it had not been delivered. */
   async release (): Promise<void> {
     await this.#once('returned')
   }
 
   /**
-   * Makes the block a dead letter, without further deliveries. A group that has no room for another dead letter pauses
-   * instead, and later delivers the block again.
+   * Makes the record a dead letter, without further deliveries. A group that has no room for another dead letter pauses
+   * instead, and later delivers the record again.
    *
-   * @throws {LeaseLostError} if the group has taken the block back, for example because the session has expired
+   * @throws {LeaseLostError} if the group has taken the record back, for example because the session has expired
    */
   async term (reason: string): Promise<void> {
     await this.#once('deadLettered', { reason: toldReason(reasonKind.needed.check(reason, 'term: reason')) })
@@ -173,7 +173,7 @@ export class Delivery<T = unknown> {
 
   /** Marks the block as lost to another member. @internal */
   lose (reason: string): void {
-    this.#lost ??= new LeaseLostError(this.block.height, reason)
+    this.#lost ??= new LeaseLostError(this.record.height, reason)
     this.#ending?.abort(this.#lost)
   }
 
@@ -193,7 +193,7 @@ export class Delivery<T = unknown> {
   /** the error for a settlement that came too late @internal */
   get lossReason (): Error {
     return this.#lost ??
-      new LeaseLostError(this.block.height, 'the group has taken it back, or was moved')
+      new LeaseLostError(this.record.height, 'the group has taken it back, or was moved')
   }
 
   /** Records how the block was settled. `settled` resolves with the coordinator's decision. @internal */
@@ -215,7 +215,7 @@ export class Delivery<T = unknown> {
   async #once (how: Settlement, options?: NackOptions): Promise<void> {
     if (this.#how != null && this.#how !== how) {
       throw new InvalidArgumentError(
-        `block ${this.block.height} can't be ${SETTLED[how]}: it was already ${SETTLED[this.#how]}`
+        `record ${this.record.height} can't be ${SETTLED[how]}: it was already ${SETTLED[this.#how]}`
       )
     }
     if (this.#settled == null) {

@@ -268,7 +268,7 @@ export abstract class GroupConsumer<T = unknown> {
   }
 
   #typed (delivery: Delivery): Delivery<T> {
-    delivery.block.withSchema(this.#source.schema)
+    delivery.record.withSchema(this.#source.schema)
 
     return delivery as Delivery<T>
   }
@@ -280,11 +280,11 @@ export abstract class GroupConsumer<T = unknown> {
       return handle()
     }
     const stream = wholeNameOf(this.#source.first.settings)
-    const { block } = deliveries[0]!
+    const { record: block } = deliveries[0]!
     const attributes: SpanAttributes = deliveries.length === 1
       ? { ...destinationOf(stream, block.partition), 'messaging.message.id': block.token }
       : { ...destinationOf(stream), 'messaging.batch.message_count': deliveries.length }
-    const headers = deliveries.map(delivery => delivery.block.headers())
+    const headers = deliveries.map(delivery => delivery.record.headers())
 
     return tracer.process(headers, { ...attributes, 'messaging.consumer.group.name': this.name }, handle)
   }

@@ -21,12 +21,12 @@ import type { ExactPosition, Heights, Place, Position } from '../../../client/pa
 const MOVING = 'it is being moved'
 
 /**
- * The state of a group in all partitions. Numbers of blocks and bytes are sums, and `members` is the number of
+ * The state of a group in all partitions. Numbers of records and bytes are sums, and `members` is the number of
  * consumers. A text such as `paused` may differ between the partitions. It is then the text of the first partition that
  * has one, with that partition's number.
  */
 export interface GroupInfo extends Omit<GroupReport, 'floor' | 'next' | 'end'> {
-  /** the position below which all blocks are completed */
+  /** the position below which all records are completed */
   readonly floor: ExactPosition
   /** the position up to which the group has read */
   readonly next: ExactPosition
@@ -113,8 +113,8 @@ class PoolMembership implements Membership {
 }
 
 /**
- * A consumer group of a stream. It delivers each block to one of its members, and repeats that until a member
- * acknowledges the block. The first call that uses the group creates it.
+ * A consumer group of a stream. It delivers each record to one of its members, and repeats that until a member
+ * acknowledges the record. The first call that uses the group creates it.
  *
  * The members share the partitions, and `concurrency` limits a member's handlers for all partitions together. Each
  * partition has its own order, fencing tokens and dead letters. With order `key`, the records of a key are handled in
@@ -160,7 +160,7 @@ export class Group<T = unknown> extends GroupConsumer<T> {
     )
   }
 
-  /** Returns the dead letters: blocks that failed too often or were rejected, until they are retried or skipped. */
+  /** Returns the dead letters: records that failed too often or were rejected, until they are retried or skipped. */
   async deadLetters (options: CallOptions = {}): Promise<Array<DeadLetter & { readonly partition: number }>> {
     return withPartitions(
       this.#partitions,
@@ -173,16 +173,16 @@ export class Group<T = unknown> extends GroupConsumer<T> {
    * accepted if the stream has one partition. If it has several, get the group from the partition that has these
    * heights, such as the stream's `partitions[3]`, and call `retry` on that group.
    *
-   * @throws {InvalidArgumentError} naming a block that isn't a dead letter
+   * @throws {InvalidArgumentError} naming a record that isn't a dead letter
    */
   async retry (...given: [] | [heights: readonly Height[] | 'all', options?: CallOptions]): Promise<void> {
     await this.#withHeights('retry', ...given)
   }
 
   /**
-   * Skips these blocks, which may be dead letters or not; with `all` or no argument, all dead letters.
+   * Skips these records, which may be dead letters or not; with `all` or no argument, all dead letters.
    *
-   * @throws {InvalidArgumentError} naming a block that is done, or that the group hasn't read yet
+   * @throws {InvalidArgumentError} naming a record that is done, or that the group hasn't read yet
    */
   async skip (...given: [] | [heights: readonly Height[] | 'all', options?: CallOptions]): Promise<void> {
     await this.#withHeights('skip', ...given)
@@ -209,7 +209,7 @@ export class Group<T = unknown> extends GroupConsumer<T> {
     await this.#each(options, async (group, options) => group.alter(settings, options))
   }
 
-  /** Stops deliveries until `resume`. Members keep the blocks that they have. */
+  /** Stops deliveries until `resume`. Members keep the records that they have. */
   async pause (reason?: string, options: CallOptions = {}): Promise<void> {
     await this.#each(options, async (group, options) => group.pause(reason, options))
   }
@@ -281,7 +281,7 @@ export class Group<T = unknown> extends GroupConsumer<T> {
       await partitions.each(async (stream, partition) => {
         const height = partitions.count > 1 && isHeights(place) ? heights[partition] ?? 0 : 0
         if (height > 0 && height > (await stream.tail({ signal })).end) {
-          throw new InvalidArgumentError(`${stream.name} has no block below height ${height}`)
+          throw new InvalidArgumentError(`${stream.name} has no record below height ${height}`)
         }
       })
       return heights
@@ -343,7 +343,7 @@ export function sumOfReports (
   partitions: readonly GroupReport[],
   positionOf: (heights: Heights) => ExactPosition = formatHeights
 ): GroupInfo {
-  type Counted = 'leased' | 'waiting' | 'lost' | 'deadLetters' | 'lagBlocks' | 'lagBytes'
+  type Counted = 'leased' | 'waiting' | 'lost' | 'deadLetters' | 'lagRecords' | 'lagBytes'
   const sum = (field: Counted): number => partitions.reduce((sum, report) => sum + report[field], 0)
   const reason = (field: 'paused' | 'full' | 'barrier'): string => {
     const partition = partitions.findIndex(report => (report[field] ?? '') !== '')
@@ -365,7 +365,7 @@ export function sumOfReports (
     waiting: sum('waiting'),
     lost: sum('lost'),
     deadLetters: sum('deadLetters'),
-    lagBlocks: sum('lagBlocks'),
+    lagRecords: sum('lagRecords'),
     lagBytes: sum('lagBytes'),
     ...ages.length === 0 ? {} : { oldestMs: Math.max(...ages) },
     isEstimate: partitions.some(({ isEstimate }) => isEstimate),

@@ -10,7 +10,7 @@
 import { BlockKind, keysOf } from '../../../chain/index.js'
 import { countOf, isIn, runsOf, without } from '../../../chain/heights.js'
 import { NO_KEY } from '../rules/key-index.js'
-import { StreamBlock } from '../../../client/read/block.js'
+import { StreamRecord } from '../../../client/read/stream-record.js'
 import { Delivery } from './delivery.js'
 import type { BlockCursor, Frame, Height, SegmentId } from '../../../chain/index.js'
 import type { Run } from '../../../chain/heights.js'
@@ -144,7 +144,7 @@ export class LeasedBlocks {
 
   /** Returns all unsettled blocks, in order. */
   parts (): Part[] {
-    const open = this.unsettled().map(({ block: { height }, lease }) => ({ from: height, to: height + 1, lease }))
+    const open = this.unsettled().map(({ record: { height }, lease }) => ({ from: height, to: height + 1, lease }))
 
     return [...this.#parts, ...this.#ready(), ...this.#rejected, ...open].sort((a, b) => a.from - b.from)
   }
@@ -268,7 +268,7 @@ export class LeasedBlocks {
         break
       }
       delivery.sinceMs = sinceMs
-      this.handedOutBytes += delivery.block.data.length
+      this.handedOutBytes += delivery.record.data.length
       taken.push(delivery)
     }
     if (taken.length > before) {
@@ -278,7 +278,7 @@ export class LeasedBlocks {
       const open = [...this.#handedOut].map(some => some.every(isUnsettled) ? some : some.filter(isUnsettled))
       this.#handedOut = new Set(open.filter(({ length }) => length > 0))
       this.#handedOutMax = 2 * this.#handedOut.size + SLACK
-      this.handedOutBytes = open.flat().reduce((sum, { block: { data } }) => sum + data.length, 0)
+      this.handedOutBytes = open.flat().reduce((sum, { record: { data } }) => sum + data.length, 0)
       this.#handedOutBytesMax = 2 * this.handedOutBytes + SLACK_BYTES
     }
   }
@@ -292,7 +292,7 @@ export class LeasedBlocks {
   loseOne (delivery: Delivery, reason: string): void {
     delivery.lose(reason)
     if (delivery.isAtHandler) {
-      this.#continuing.set(delivery.block.height, delivery)
+      this.#continuing.set(delivery.record.height, delivery)
     }
   }
 
@@ -314,14 +314,14 @@ export class LeasedBlocks {
       const { key } = delivery
       delivery.renew(lease)
       this.#handedOut.add([delivery])
-      this.handedOutBytes += delivery.block.data.length
+      this.handedOutBytes += delivery.record.data.length
       if (key !== NO_KEY && !this.#keys.has(key)) {
         this.#keys.set(key, undefined)
         delivery.hasTurn = true
       }
     }
 
-    return without(lease.runs, runsOf(back.map(({ block: { height } }) => height).sort((a, b) => a - b)))
+    return without(lease.runs, runsOf(back.map(({ record: { height } }) => height).sort((a, b) => a - b)))
   }
 
   #nextDelivery (): Delivery | undefined {
@@ -342,7 +342,7 @@ export class LeasedBlocks {
           continue
         }
         const key = keys == null ? this.#sharedKey : keys[cursor.index]!
-        const delivery = new Delivery(new StreamBlock(segment, cursor, descriptorBytes), lease, key, this.#holder)
+        const delivery = new Delivery(new StreamRecord(segment, cursor, descriptorBytes), lease, key, this.#holder)
         if (key === NO_KEY || this.#isFirst(delivery)) {
           return delivery
         }
@@ -379,7 +379,7 @@ export class LeasedBlocks {
     }
     this.readyBytes = 0
     for (const delivery of this.unsettled().filter(({ sinceMs }) => sinceMs === -1)) {
-      const { block: { height }, lease } = delivery
+      const { record: { height }, lease } = delivery
       waiting.push({ from: height, to: height + 1, lease })
       delivery.lose('it was given back before it was handled')
     }
@@ -414,7 +414,7 @@ export class LeasedBlocks {
     }
     this.#giveAway(runs)
     for (const delivery of this.unsettled()) {
-      if (isIn(runs, delivery.block.height)) {
+      if (isIn(runs, delivery.record.height)) {
         if (delivery.sinceMs === -1) {
           delivery.lose(reason)
         } else {
@@ -434,7 +434,7 @@ export class LeasedBlocks {
     delivery.hasTurn = false
     const waiting = this.#keys.get(key)
     for (let next = waiting?.shift(); next != null; next = waiting?.shift()) {
-      this.waitingBytes -= next.block.data.length
+      this.waitingBytes -= next.record.data.length
       if (!next.isLost) {
         next.hasTurn = true
         this.#next.push(next)
@@ -528,7 +528,7 @@ export class LeasedBlocks {
     }
     const waiting = this.#keys.get(key) ?? new Queue<Delivery>()
     waiting.push(delivery)
-    this.waitingBytes += delivery.block.data.length
+    this.waitingBytes += delivery.record.data.length
     this.#keys.set(key, waiting)
 
     return false

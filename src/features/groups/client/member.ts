@@ -371,7 +371,7 @@ export class Member implements Holder {
    * @param isAlone - false if the consumer abandons blocks of other partitions too
    */
   abandon (isAlone = true): void {
-    const delivered = this.#leased.delivered().sort((a, b) => a.block.height - b.block.height)
+    const delivered = this.#leased.delivered().sort((a, b) => a.record.height - b.record.height)
     if (delivered.length === 1 && !isAlone) {
       // The coordinator counts a failure for a block that is abandoned alone, but here a block of another partition may
       // be the cause. So the block is only given back. The random delay makes it unlikely that it is delivered together
@@ -473,11 +473,11 @@ export class Member implements Holder {
     if (taken.length > before || this.#leased.readyBytes < readyBytes) {
       this.#notify() // Delivered blocks no longer count towards the limit for reading ahead, so more can be read.
     }
-    const erased = taken.slice(before).filter(({ block }) => block.isErased)
+    const erased = taken.slice(before).filter(({ record: block }) => block.isErased)
     if (erased.length > 0) {
       // These blocks were leased before their data was erased, so there is nothing left to handle.
       void this.settle(erased, 'done')
-      taken.splice(before, Infinity, ...taken.slice(before).filter(({ block }) => !block.isErased))
+      taken.splice(before, Infinity, ...taken.slice(before).filter(({ record: block }) => !block.isErased))
       return this.#handOut(taken, most)
     }
 
@@ -641,7 +641,7 @@ export class Member implements Holder {
 function partsOf (deliveries: readonly Delivery[]): Part[] {
   const parts: Array<{ from: Height, to: Height, readonly lease: Part['lease'] }> = []
   let last: typeof parts[number] | undefined
-  for (const { block: { height }, lease } of deliveries) {
+  for (const { record: { height }, lease } of deliveries) {
     if (last?.to === height && last.lease === lease) {
       last.to++
     } else {

@@ -1,9 +1,9 @@
 import { pause } from '../../../base/deadline.js'
-import { LostBlocksError, TrimmedError } from '../../../base/errors.js'
+import { LostRecordsError, TrimmedError } from '../../../base/errors.js'
 import { isRetryable } from '../../../client/routing/attempts.js'
 import { SourceReader } from './source-reader.js'
 import { SurvivorBatch } from '../../../client/read/survivor-batch.js'
-import { VerifiedBatch } from '../../../client/read/block.js'
+import { VerifiedBatch } from '../../../client/read/stream-record.js'
 import type { Height } from '../../../chain/index.js'
 import type { ReadBatch } from '../../../client/read/survivor-batch.js'
 import type { Clock } from '../../../base/clock.js'
@@ -103,7 +103,7 @@ export async function readLeases (options: LeaseReadingOptions, signal: AbortSig
         settlements.settle(leased.forgetBelow(err.height), 'trimmed').catch(
           () => {/* the next member with these blocks will report them */}
         )
-      } else if (err instanceof LostBlocksError) {
+      } else if (err instanceof LostRecordsError) {
         last = undefined
       } else if (isRetryable(err)) {
         options.handBack() // Other members may be able to reach the source.
@@ -121,7 +121,7 @@ async function rejectedIn (batch: ReadBatch, check: AuthorCheck, signal: AbortSi
     ? batch
     : new VerifiedBatch({ ...batch, from: batch.frames[0]!.height, to: batch.frames.at(-1)!.end, withErased: true })
 
-  return await check.rejectedAmong([...whole.blocks()], whole, signal)
+  return await check.rejectedAmong([...whole.records()], whole, signal)
 }
 
 /** Reports and acknowledges the leased blocks that the member has rejected. */

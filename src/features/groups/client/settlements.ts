@@ -220,7 +220,7 @@ export class Settlements {
       const decision = await link.report(leasesOf(settling), signal, leaves)
       for (const { deliveries, answer } of settling) {
         for (const delivery of deliveries) {
-          if (decision.lost.length > 0 && isIn(decision.lost, delivery.block.height)) {
+          if (decision.lost.length > 0 && isIn(decision.lost, delivery.record.height)) {
             delivery.refuse()
           }
           member.passOn(delivery)

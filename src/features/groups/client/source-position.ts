@@ -53,7 +53,7 @@ export async function placeAt (stream: Partition, height: Height): Promise<Sourc
     return { height: first.baseHeight, hash: toHex(idToHash(first.segment)) }
   }
 
-  throw new InvalidArgumentError(`${stream.name} has no block below height ${height}`)
+  throw new InvalidArgumentError(`${stream.name} has no record below height ${height}`)
 }
 
 /** Returns the hash of the block below a height, which must be inside the frame or at its end. */
@@ -62,7 +62,7 @@ export function hashBelow (frame: Frame, height: Height): string {
     return toHex(frame.prevHash)
   }
   if (!verifyFrame(frame)) {
-    throw new ProtocolError(`the frame at height ${frame.height} is damaged`)
+    throw new ProtocolError(`the batch at height ${frame.height} is damaged`)
   }
 
   return toHex(frame.hashOf(height - frame.height - 1))

@@ -220,7 +220,7 @@ export class GroupCoordinator {
     )
     if (wrong != null) {
       throw new InvalidArgumentError(
-        `block ${wrong} ${
+        `record ${wrong} ${
           given === 'retry' ? 'is not a dead letter' : 'was already processed, or has not been read yet'
         }`
       )
@@ -257,7 +257,7 @@ export class GroupCoordinator {
     this.happen({ type: 'handled', blocks })
     await this.log.committed(true)
     if (deferred != null) {
-      throw new BusyError(`Block ${deferred.height} waits for earlier blocks of its key`)
+      throw new BusyError(`Record ${deferred.height} waits for earlier records of its key`)
     }
   }
 

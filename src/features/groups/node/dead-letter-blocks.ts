@@ -22,7 +22,7 @@ const READ_TIMEOUT_MS = 5_000
 const CACHED_MS = 60_000
 
 /** what is listed instead of a reason that can't be decrypted */
-export const REASON_GONE = 'unknown: the block was erased or trimmed, or could not be read'
+export const REASON_GONE = 'unknown: the record was erased or trimmed, or could not be read'
 
 /** The part of a client's `Stream` that is used. */
 interface StreamOfFrames {
@@ -62,7 +62,7 @@ export class DeadLetterBlocks {
       const { height, reason = '' } = command
       const block = await blocks.get(height)?.catch((err: unknown) => {
         logger(
-          'group %s: could not read block %d, which becomes a dead letter without a token: %e',
+          'group %s: could not read record %d, which becomes a dead letter without a token: %e',
           stream,
           height,
           err

@@ -340,7 +340,7 @@ function reportOf (stream: StreamId, { start, decided }: GroupHistory): GroupRep
     end: height,
     lost: 0,
     deadLetters: 0,
-    lagBlocks: 0,
+    lagRecords: 0,
     lagBytes: 0,
     isEstimate: false
   }

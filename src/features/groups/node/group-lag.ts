@@ -75,7 +75,7 @@ export async function lagOf (
   const age = oldest == null ? {} : { oldestMs: Math.max(0, Math.round((clock.nowMicros() - oldest) / 1000)) }
 
   return {
-    lagBlocks: blocks + more,
+    lagRecords: blocks + more,
     lagBytes: bytes + Math.round(more * (blocks === 0 ? 0 : bytes / blocks)),
     isEstimate: more > 0,
     ...age

@@ -71,7 +71,7 @@ interface MeasuredSource {
 
 interface Measured {
   readonly labels: { readonly stream: string, readonly group: string }
-  readonly lagBlocks: number
+  readonly lagRecords: number
   /** when the group's oldest unfinished block was written, by the monotonic clock; undefined if there is none */
   readonly behindSinceMs: number | undefined
   readonly isPaused: boolean
@@ -103,13 +103,13 @@ export class GroupMonitor extends Job {
       )
     }
     offer(
-      'catenary_group_lag_blocks',
-      'Blocks that the group has not done yet; estimated if they are many',
-      ({ lagBlocks }) => lagBlocks
+      'catenary_group_lag_records',
+      'Records that the group has not done yet; estimated if they are many',
+      ({ lagRecords }) => lagRecords
     )
     offer(
       'catenary_group_lag_seconds',
-      'Age of the oldest block that the group has not done yet',
+      'Age of the oldest record that the group has not done yet',
       measured => this.#lagSeconds(measured)
     )
     offer(
@@ -238,7 +238,7 @@ export class GroupMonitor extends Job {
     start: Height,
     sources: Map<StreamId, MeasuredSource>,
     signal: AbortSignal
-  ): Promise<Pick<Measured, 'lagBlocks' | 'behindSinceMs'>> {
+  ): Promise<Pick<Measured, 'lagRecords' | 'behindSinceMs'>> {
     const { client, clock } = this.#options
     let source = sources.get(id)
     if (source == null) {
@@ -246,13 +246,13 @@ export class GroupMonitor extends Job {
       source = { blocks, end: await blocks.heightOf('end', { signal }) }
       sources.set(id, source)
     }
-    const { lagBlocks, oldestMs } = await lagOf(source.blocks, state, source.end, clock, {
+    const { lagRecords, oldestMs } = await lagOf(source.blocks, state, source.end, clock, {
       countedBytes: COUNTED_BYTES,
       start,
       signal
     })
 
-    return { lagBlocks, behindSinceMs: oldestMs == null ? undefined : clock.nowMs() - oldestMs }
+    return { lagRecords, behindSinceMs: oldestMs == null ? undefined : clock.nowMs() - oldestMs }
   }
 
   async #stateOf (stream: StreamId, end: Height, signal: AbortSignal): Promise<GroupState> {

@@ -13,7 +13,7 @@ import {
   recoveryThatLost,
   toHex
 } from '../../../chain/index.js'
-import { InvalidArgumentError, LostBlocksError, TrimmedError } from '../../../base/errors.js'
+import { InvalidArgumentError, LostRecordsError, TrimmedError } from '../../../base/errors.js'
 import { runsOf } from '../../../chain/heights.js'
 import { fenceOf } from '../../../client/partitions/partitions.js'
 import { SourceCutError } from './source-feed.js'
@@ -153,7 +153,7 @@ async function* followSource (
           at = { height: frame.height, hash: toHex(frame.prevHash) }
         } else if (at.hash !== UNKNOWN_HASH && hashBelow(frame, at.height) !== at.hash) {
           await checkNotCut(stream, at.height, signal)
-          throw new InvalidArgumentError(`the source has changed: another block is below height ${at.height}`)
+          throw new InvalidArgumentError(`the source has changed: another record is below height ${at.height}`)
         }
         let fence = order === 'any' ? undefined : fenceAt(frame, part)
         if (order !== 'any' && frame.height !== readEnd) {
@@ -180,7 +180,7 @@ async function* followSource (
       bytes = 0
     }
   } catch (err) {
-    if (err instanceof LostBlocksError) {
+    if (err instanceof LostRecordsError) {
       await checkNotCut(stream, at.height, signal)
     }
     if (err instanceof TrimmedError) {

@@ -209,7 +209,7 @@ export class SourceFeed {
     await this.#options.barrier?.(this.#owner.state.settings.source, partitions, partition => {
       if (!signal.aborted) {
         this.#barrier =
-          `it waits until ${partition} is done with the blocks from before the stream got ${partitions} partitions`
+          `it waits until ${partition} is done with the records from before the stream got ${partitions} partitions`
       }
     }, signal)
     if (!signal.aborted) {
@@ -233,7 +233,7 @@ export class SourceFeed {
         }
       } catch (err) {
         if (!signal.aborted) {
-          logger('group %s could not read deferred blocks again: %e', stream, err)
+          logger('group %s could not read deferred records again: %e', stream, err)
           await clock.delay(SOURCE_PAUSE_MS, this.#owner.signal)
         }
       }

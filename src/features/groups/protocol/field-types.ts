@@ -30,7 +30,7 @@ export const runsField: FieldType<Uint8Array, Runs> = {
       throw new ProtocolError(`${name} can't be decoded: ${(err as Error).message}`, { cause: err })
     }
     if (countOf(runs) > BLOCKS_MAX) {
-      throw new ProtocolError(`${name} has runs of more than ${BLOCKS_MAX} blocks`)
+      throw new ProtocolError(`${name} has runs of more than ${BLOCKS_MAX} records`)
     }
 
     return runs

@@ -60,7 +60,7 @@ export function decodeGroupBlock (bytes: Uint8Array): GroupBlock {
   } catch (err) {
     throw err instanceof UpgradeNeededError
       ? err
-      : new InvalidArgumentError(`Not a block of a group: ${(err as Error).message}`, { cause: err })
+      : new InvalidArgumentError(`Not a record of a group: ${(err as Error).message}`, { cause: err })
   }
 }
 
@@ -361,7 +361,7 @@ function deferredToPb (keys: ReadonlyArray<KeyFrom & Partial<DeferredKey>>): PbD
 function deferredFromPb ({ keys: bytes, froms, blocks }: PbDeferred): DeferredKey[] {
   const keys = keysFromPb(bytes)
   if (keys.length !== froms.length || keys.length !== blocks.length) {
-    throw new InvalidArgumentError('as many keys, heights and counts of deferred blocks are needed')
+    throw new InvalidArgumentError('as many keys, heights and counts of deferred records are needed')
   }
 
   return froms.map((from, index) => ({
@@ -433,7 +433,7 @@ function runsToPb (runs: readonly Run[]): Uint8Array {
 function runsFromPb (bytes: Uint8Array): Run[] {
   const runs = decodeRuns(bytes)
   if (countOf(runs) > BLOCKS_MAX) {
-    throw new InvalidArgumentError(`runs of more than ${BLOCKS_MAX} blocks`)
+    throw new InvalidArgumentError(`runs of more than ${BLOCKS_MAX} records`)
   }
 
   return runs

@@ -137,8 +137,8 @@ function followsDeadLetter (state: GroupState, spans: readonly Span[]): boolean 
 }
 
 /**
- * Delivers dead letters once more. A letter is left out if a member holds blocks of its key, because that member may
- * already have handled later blocks.
+ * Delivers dead letters once more. A letter is left out if a member holds records of its key, because that member may
+ * already have handled later records.
  */
 export function restore (work: Work, deadLetters: readonly KeyedDeadLetter[]): void {
   const { state } = work

@@ -181,7 +181,7 @@ export class GroupState {
       ? { reason: this.paused, resumesItself: false }
       : this.suspension &&
         {
-          reason: `several blocks in a row failed${because}`,
+          reason: `several records in a row failed${because}`,
           resumesItself: true
         }
   }

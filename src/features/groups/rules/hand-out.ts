@@ -224,9 +224,9 @@ export function whyFull (state: GroupState): string {
 
   return blocks >= windowBlocks
     ? `${
-      formatCount(blocks, 'block came in and is', 'blocks came in and are')
+      formatCount(blocks, 'record came in and is', 'records came in and are')
     } not done, which is the most. New ones come in when some of these are done`
-    : `the blocks that are not done lie in ${spans.length} separate pieces, which is the most. New ones come in when some of these are done`
+    : `the records that are not done lie in ${spans.length} separate pieces, which is the most. New ones come in when some of these are done`
 }
 
 /**

@@ -3,7 +3,7 @@ import type { Height, StreamId, Timestamp } from '../../../chain/index.js'
 import type { Run } from '../../../chain/heights.js'
 
 /**
- * `any`: any free member gets the next block; `key`: a key's blocks are processed in order; `strict`: all blocks are
+ * `any`: any free member gets the next record; `key`: a key's records are processed in order; `strict`: all records are
  * processed in order
  */
 export type GroupOrder = 'any' | 'key' | 'strict'
@@ -308,12 +308,12 @@ export type GroupAnswer =
    */
   | { readonly type: 'settled', readonly id: number, readonly lost: readonly Run[] }
 
-/** Why a group delivers no blocks at the moment. */
+/** Why a group delivers no records at the moment. */
 export interface GroupPause {
   readonly reason: string
   /**
-   * True if several blocks in a row have failed. The group then tries a single block from time to time, and resumes as
-   * soon as one succeeds. False if an admin has paused the group, or it has too many dead letters.
+   * True if several records in a row have failed. The group then tries a single record from time to time, and resumes
+   * as soon as one succeeds. False if an admin has paused the group, or it has too many dead letters.
    */
   readonly resumesItself: boolean
 }

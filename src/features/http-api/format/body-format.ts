@@ -4,8 +4,8 @@ import { JSON_TYPE } from '../../../chain/records/media-type.js'
 import { hasOnlyState } from '../keys/key-state.js'
 import { bufferOf, encodeEnvelope } from './envelope.js'
 import { isJson } from './json-parts.js'
-import type { Settings, StreamRecord } from '../../../chain/index.js'
-import type { StreamBlock } from '../../../client/read/block.js'
+import type { Settings, RecordParts } from '../../../chain/index.js'
+import type { StreamRecord } from '../../../client/read/stream-record.js'
 
 const NOTHING = Buffer.alloc(0)
 const NULL = Buffer.from('null')
@@ -17,7 +17,7 @@ export function mediaTypeOf ({ mediaType = JSON_TYPE }: Pick<Settings, 'mediaTyp
   return hasEnvelopes ? JSON_TYPE : mediaType
 }
 
-export function recordIn ({ data }: StreamBlock, { content }: Settings): StreamRecord {
+export function recordIn ({ data }: StreamRecord, { content }: Settings): RecordParts {
   return content === 'records' ? decodeRecord(data) : { headers: [], value: data }
 }
 
@@ -39,7 +39,7 @@ export class BodyFormat {
   }
 
   /** Returns records with the separators between them, but without the body's opening and closing. */
-  encode (blocks: readonly StreamBlock[]): Uint8Array {
+  encode (blocks: readonly StreamRecord[]): Uint8Array {
     const parts: Uint8Array[] = []
     const hidesStates = !this.hasEnvelopes && this.#settings.keyIndex === true
     const shown = hidesStates ? blocks.filter(block => !hasOnlyState(block)) : blocks
@@ -62,7 +62,7 @@ export class BodyFormat {
   }
 
   /** Returns the lines of an event with these records, without its id and the empty line that ends it. */
-  encodeEvent (blocks: readonly StreamBlock[]): Uint8Array {
+  encodeEvent (blocks: readonly StreamRecord[]): Uint8Array {
     const text = this.bodyOf([this.encode(blocks)]).toString(this.needsBase64 ? 'base64' : 'latin1')
     // A client removes one space after the colon, so a line that begins with a space needs another one.
     const lines = `\n${text}`.replaceAll(/(?:\r\n|\r|\n)( ?)/g, '\ndata:$1$1')
@@ -70,7 +70,7 @@ export class BodyFormat {
     return Buffer.from(`event: data${lines}\n`, 'latin1')
   }
 
-  #add (parts: Uint8Array[], block: StreamBlock): void {
+  #add (parts: Uint8Array[], block: StreamRecord): void {
     if (!this.hasEnvelopes) {
       const value = block.valueBytes
       if (this.mediaType !== JSON_TYPE) {

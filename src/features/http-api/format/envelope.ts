@@ -1,13 +1,14 @@
 /** A whole record as a JSON object, with its position, its key and its headers. */
-import { isUtf8 } from 'node:buffer'
 import { InvalidArgumentError } from '../../../base/errors.js'
 import { shown } from '../../../base/options.js'
+import { bytesJsonOf, recordFieldsOf } from '../../../chain/records/record-json.js'
 import { isJson, isObject, partsOf } from './json-parts.js'
-import type { RecordHeader, StreamRecord } from '../../../chain/index.js'
-import type { StreamBlock } from '../../../client/read/block.js'
+import type { RecordHeader, RecordParts } from '../../../chain/index.js'
+import type { StreamRecord } from '../../../client/read/stream-record.js'
 
-/** A writer may send the position that a read has returned, and it is ignored. */
-const FIELDS = ['key', 'headers', 'json', 'value', 'tombstone', 'height', 'token', 'time']
+/** A writer may send back what a read has returned about a record's origin, and it is ignored. */
+const ORIGIN_FIELDS = ['partition', 'height', 'token', 'time', 'recordTime', 'author']
+const FIELDS = ['key', 'headers', 'json', 'value', 'tombstone', ...ORIGIN_FIELDS]
 const CLOSE = Buffer.from('}')
 
 export function bufferOf (bytes: Uint8Array): Buffer {
@@ -15,26 +16,21 @@ export function bufferOf (bytes: Uint8Array): Buffer {
 }
 
 /** Returns the parts of a record's envelope. A value that is JSON keeps its bytes. */
-export function encodeEnvelope (block: StreamBlock, { key, headers, value }: StreamRecord): Uint8Array[] {
-  const fields = {
-    height: block.height,
-    token: block.token,
-    time: block.date,
-    key: textOrBase64(key),
-    headers: headers.map(header => [header.name, textOrBase64(header.value)])
-  }
+export function encodeEnvelope ({ height, token, timestamp }: StreamRecord, parts: RecordParts): Uint8Array[] {
+  const fields = recordFieldsOf({ height, token, timestamp }, parts)
+  const { value } = parts
   if (value == null) {
     return [Buffer.from(JSON.stringify({ ...fields, tombstone: true }))]
   }
   if (!isJson(bufferOf(value))) {
-    return [Buffer.from(JSON.stringify({ ...fields, value: textOrBase64(value) }))]
+    return [Buffer.from(JSON.stringify({ ...fields, value: bytesJsonOf(value) }))]
   }
 
   return [Buffer.from(`${JSON.stringify(fields).slice(0, -1)},"json":`), value, CLOSE]
 }
 
 /** @param bytes - valid JSON @throws {InvalidArgumentError} */
-export function decodeEnvelope (bytes: Buffer): StreamRecord {
+export function decodeEnvelope (bytes: Buffer): RecordParts {
   if (!isObject(bytes)) {
     throw new InvalidArgumentError('it must be an object, such as {"key": "ada", "json": {"item": "book"}}')
   }
@@ -89,15 +85,7 @@ function headersOf (headers: unknown): RecordHeader[] {
   })
 }
 
-function textOrBase64 (bytes: Uint8Array | undefined): string | { readonly base64: string } | null {
-  if (bytes == null) {
-    return null
-  }
-
-  return isUtf8(bytes) ? bufferOf(bytes).toString() : { base64: bufferOf(bytes).toString('base64') }
-}
-
-/** Undoes `textOrBase64`. */
+/** Undoes `bytesJsonOf`. */
 function bytesOf (field: unknown, what: string): Uint8Array | undefined {
   if (field === null) {
     return undefined

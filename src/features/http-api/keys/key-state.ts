@@ -9,7 +9,7 @@ import { STATE_HEADER } from '../../../chain/records/state-header.js'
 import { bufferOf } from '../format/envelope.js'
 import { isExpiryTime } from '../write/write-headers.js'
 import type { Height, RecordHeader, Timestamp } from '../../../chain/index.js'
-import type { StreamBlock } from '../../../client/read/block.js'
+import type { StreamRecord } from '../../../client/read/stream-record.js'
 import type { ProducerHeaders } from '../write/write-headers.js'
 
 /** the header with the name of a request's producer, by which that producer's last request is found */
@@ -93,7 +93,7 @@ export function placedState (next: NextState, height: Height, timestamp: Timesta
 }
 
 /** Returns the state in a record; undefined if it has none, or an invalid one. Any writer can set the header. */
-export function stateIn ({ data, height, timestamp }: StreamBlock): KeyState | undefined {
+export function stateIn ({ data, height, timestamp }: StreamRecord): KeyState | undefined {
   if (!hasHeader(data, STATE_HEADER)) {
     return undefined
   }
@@ -107,7 +107,7 @@ export function stateIn ({ data, height, timestamp }: StreamBlock): KeyState | u
 }
 
 /** Returns true for a record that a request without values has written. Readers don't get it. */
-export function hasOnlyState (block: StreamBlock): boolean {
+export function hasOnlyState (block: StreamRecord): boolean {
   return block.valueBytes?.length === NO_VALUE.length && (stateIn(block)?.end ?? Infinity) <= block.height
 }
 

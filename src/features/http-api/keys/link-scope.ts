@@ -3,7 +3,7 @@ import { isTombstone, parseFrame } from '../../../chain/index.js'
 import { expiryOf, stateIn } from './key-state.js'
 import type { Height } from '../../../chain/index.js'
 import type { Partition } from '../../../client/partition.js'
-import type { StreamBlock } from '../../../client/read/block.js'
+import type { StreamRecord } from '../../../client/read/stream-record.js'
 import type { Link } from '../../logins/signed-link.js'
 import type { ServedKey } from './served-key.js'
 
@@ -47,7 +47,7 @@ export class LinkScope {
 }
 
 /** Returns when the key with this last record has ended, in ms since 1970. */
-function endBy (last: StreamBlock): number {
+function endBy (last: StreamRecord): number {
   const state = isTombstone(last.data) ? undefined : stateIn(last)
   const expiryMs = state == null ? Infinity : expiryOf(state)
 

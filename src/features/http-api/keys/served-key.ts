@@ -9,7 +9,7 @@ import { HttpError } from '../problem.js'
 import { PRODUCER_HEADER, stateIn } from './key-state.js'
 import type { Height, Settings } from '../../../chain/index.js'
 import type { Partition } from '../../../client/partition.js'
-import type { StreamBlock } from '../../../client/read/block.js'
+import type { StreamRecord } from '../../../client/read/stream-record.js'
 import type { KeyQuery } from '../../../client/read/key-finder.js'
 import type { OnExamined } from '../../../client/read/read-plan.js'
 import type { Selection } from '../../../client/selection.js'
@@ -24,7 +24,7 @@ const PATH_KEY_BYTES_MAX = 1024
 const SCANNED_RECORDS = 256
 
 export interface FoundRecords {
-  readonly blocks: readonly StreamBlock[]
+  readonly blocks: readonly StreamRecord[]
   /** the end of the partition that the search has seen */
   readonly end: Height
   /** the height below which the partition is trimmed */
@@ -151,7 +151,7 @@ export function keyInPath ({ key }: Call): Uint8Array {
  *
  * @throws {HttpError} if the record has no valid state
  */
-export function stateOfLatest (latest: StreamBlock | undefined): KeyState | undefined {
+export function stateOfLatest (latest: StreamRecord | undefined): KeyState | undefined {
   if (latest == null || isTombstone(latest.data)) {
     return undefined
   }

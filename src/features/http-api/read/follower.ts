@@ -6,7 +6,7 @@ import { PAGE_BYTES, weightOf } from './page.js'
 import { findLoss } from '../../../client/read/resumed-read.js'
 import type { Height, StreamId } from '../../../chain/index.js'
 import type { Partition } from '../../../client/partition.js'
-import type { StreamBlock } from '../../../client/read/block.js'
+import type { StreamRecord } from '../../../client/read/stream-record.js'
 import type { HttpRuntime } from '../runtime.js'
 import type { Page } from './page.js'
 
@@ -27,7 +27,7 @@ export interface RecentPage extends Page {
   readonly bytes: number
   readonly readMs: number
   /** the result of `blocksByKey` */
-  byKey?: ReadonlyMap<string, readonly StreamBlock[]>
+  byKey?: ReadonlyMap<string, readonly StreamRecord[]>
 }
 
 /** A reader's place among the readers of a follower. */
@@ -167,7 +167,7 @@ export class PartitionFollower {
       for await (
         const batch of this.#partition.batches({ from: this.end, follow: true, signal: this.#stopping.signal })
       ) {
-        this.#add([...batch.blocks()])
+        this.#add([...batch.records()])
       }
       this.isClosed = true
     } catch (err) {
@@ -285,9 +285,9 @@ export function nameOfKey (key: Uint8Array): string {
 }
 
 /** Returns the records of a page by the names of their keys. All readers share the result. */
-export function blocksByKey (page: RecentPage): ReadonlyMap<string, readonly StreamBlock[]> {
+export function blocksByKey (page: RecentPage): ReadonlyMap<string, readonly StreamRecord[]> {
   if (page.byKey == null) {
-    const byKey = new Map<string, StreamBlock[]>()
+    const byKey = new Map<string, StreamRecord[]>()
     for (const block of page.blocks) {
       const key = block.isErased ? undefined : keyOfRecord(block.data)
       if (key != null) {

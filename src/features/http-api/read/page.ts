@@ -1,6 +1,6 @@
 /** A run of records, which is the unit in which responses are read, encoded and sent. */
 import type { Height } from '../../../chain/index.js'
-import type { StreamBlock } from '../../../client/read/block.js'
+import type { StreamRecord } from '../../../client/read/stream-record.js'
 
 /** A page is full at about this size, in bytes. A response with a single page gets an ETag. */
 export const PAGE_BYTES = 1024 * 1024
@@ -8,7 +8,7 @@ export const PAGE_BYTES = 1024 * 1024
 const RECORD_EXTRA_BYTES = 32
 
 export interface Page {
-  readonly blocks: readonly StreamBlock[]
+  readonly blocks: readonly StreamRecord[]
   /** the height at which a reader continues after this page */
   readonly end: Height
   /** the encodings of a page that several readers share, by their formats */
@@ -26,7 +26,7 @@ export interface Delivery {
   readonly isClosed: boolean
 }
 
-export function weightOf ({ data }: StreamBlock): number {
+export function weightOf ({ data }: StreamRecord): number {
   return data.length + RECORD_EXTRA_BYTES
 }
 

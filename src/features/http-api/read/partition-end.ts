@@ -55,7 +55,7 @@ export function positionHeaders (
   }
 }
 
-/** @throws {LostBlocksError} {@link HttpError} if the partition doesn't have the records before an offset */
+/** @throws {LostRecordsError} {@link HttpError} if the partition doesn't have the records before an offset */
 export async function checkOffset (
   partition: Partition,
   { height, horizon }: Offset,

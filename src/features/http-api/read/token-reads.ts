@@ -1,6 +1,6 @@
 /** Answers the requests that name a record by its token: the record itself, and its proof. */
 import { ANONYMOUS } from '../../../access/users.js'
-import { BlockNotFoundError, ErasedError } from '../../../base/errors.js'
+import { RecordNotFoundError, ErasedError } from '../../../base/errors.js'
 import { concat, encodeProof, parseToken } from '../../../chain/index.js'
 import { JSON_TYPE } from '../../../chain/records/media-type.js'
 import { recordIn } from '../format/body-format.js'
@@ -8,13 +8,13 @@ import { encodeEnvelope } from '../format/envelope.js'
 import { statusOf } from '../problem.js'
 import { reserveRead } from './page-reader.js'
 import type { Partition } from '../../../client/partition.js'
-import type { StreamBlock } from '../../../client/read/block.js'
+import type { StreamRecord } from '../../../client/read/stream-record.js'
 import type { Call } from '../call.js'
 import type { HttpRuntime } from '../runtime.js'
 import type { Target } from '../streams.js'
 import type { ReadParts } from './stream-reads.js'
 
-type Encode = (block: StreamBlock, partition: Partition, signal: AbortSignal) => Promise<Uint8Array>
+type Encode = (block: StreamRecord, partition: Partition, signal: AbortSignal) => Promise<Uint8Array>
 
 export class TokenReads {
   readonly #runtime: HttpRuntime
@@ -76,7 +76,7 @@ export class TokenReads {
       await streams.catchUp(caller)
     }
     if (!access.may(caller, 'describe')) {
-      throw caller.peer === ANONYMOUS ? streams.refusal(caller, 'read', {}) : new BlockNotFoundError(token)
+      throw caller.peer === ANONYMOUS ? streams.refusal(caller, 'read', {}) : new RecordNotFoundError(token)
     }
     try {
       const { id } = await client.openStreamOf(token, { signal: reply.signal })
@@ -92,7 +92,7 @@ export class TokenReads {
         throw err
       }
     }
-    throw new BlockNotFoundError(token)
+    throw new RecordNotFoundError(token)
   }
 }
 

@@ -86,7 +86,7 @@ export class Intake {
       await this.#streams.demandOfNode('append', name)
     }
     // A body of another type than JSON is one record.
-    const settings = { ...given, admins: adminsFor(caller.peer), blockBytesMax: LARGE_BLOCK_BYTES_MAX }
+    const settings = { ...given, admins: adminsFor(caller.peer), recordBytesMax: LARGE_BLOCK_BYTES_MAX }
 
     return resolveSettings(name, settings, caller.peer)
   }

@@ -1,13 +1,13 @@
 /** Appends the records of a request as one list. */
-import { IdConflictError, LostBlocksError, TrimmedError } from '../../../base/errors.js'
+import { IdConflictError, LostRecordsError, TrimmedError } from '../../../base/errors.js'
 import { partitionName, wholeNameOf } from '../../../chain/index.js'
 import { ANY_HORIZON } from '../../../client/read/stream-reads.js'
-import { asStored } from '../../../client/write/block-data.js'
+import { asStored } from '../../../client/write/record-input.js'
 import { HttpError } from '../problem.js'
 import type { Height, StreamId } from '../../../chain/index.js'
 import type { CoreStream, StreamAppendOptions } from '../../../client/core-stream.js'
 import type { Partition } from '../../../client/partition.js'
-import type { ListAppendResult } from '../../../client/write/acked-frame.js'
+import type { ListAppendResult } from '../../../client/write/acked-batch.js'
 
 export type ListCondition = Pick<StreamAppendOptions, 'expectTail' | 'ifAbsent' | 'ifHeight'>
 
@@ -42,7 +42,7 @@ export async function appendForClient (
       )
     }
     // The node's writer fails once if a recovery has lost its earlier records, which belong to other requests.
-    if (!(err instanceof LostBlocksError)) {
+    if (!(err instanceof LostRecordsError)) {
       throw err
     }
     return await stream.append(list, options)

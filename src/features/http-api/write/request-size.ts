@@ -1,7 +1,7 @@
 /** A request is one frame, because only a frame is written whole or not at all. */
 import { TooLargeError } from '../../../base/errors.js'
 import { padded } from '../../../chain/frames/frame-layout.js'
-import { FRAME_BLOCKS_MAX, FRAME_HEADER_BYTES, frameBytesMax, LARGE_BLOCK_BYTES_MAX } from '../../../chain/index.js'
+import { FRAME_BLOCKS_MAX, FRAME_HEADER_BYTES, batchBytesMax, LARGE_BLOCK_BYTES_MAX } from '../../../chain/index.js'
 import { blockBytesMaxOf } from '../../../client/write/frame-size.js'
 import { bytesInFrame } from '../../../client/write/shared-frame.js'
 import { HttpError } from '../problem.js'
@@ -9,14 +9,14 @@ import type { Settings } from '../../../chain/index.js'
 
 /** Counts the blocks of one frame. A single block may be larger than a frame, if its stream allows that. */
 export class RequestSize {
-  readonly #blockBytesMax: number
+  readonly #recordBytesMax: number
   readonly #bytesMax: number
   #count = 0
   #bytes = FRAME_HEADER_BYTES
 
   constructor (settings: Settings) {
-    this.#blockBytesMax = blockBytesMaxOf(settings)
-    this.#bytesMax = frameBytesMax({ capacity: settings.segmentBytes, settings })
+    this.#recordBytesMax = blockBytesMaxOf(settings)
+    this.#bytesMax = batchBytesMax({ capacity: settings.segmentBytes, settings })
   }
 
   /** Returns true if the frame has room for further blocks. */
@@ -28,8 +28,8 @@ export class RequestSize {
   /** @throws {TooLargeError} {@link HttpError} at the first block that doesn't fit */
   add (blocks: readonly Uint8Array[]): void {
     for (const block of blocks) {
-      if (block.length > this.#blockBytesMax) {
-        throw recordTooLarge(block.length, this.#blockBytesMax)
+      if (block.length > this.#recordBytesMax) {
+        throw recordTooLarge(block.length, this.#recordBytesMax)
       }
       if (this.#count > 0 && !this.fits([block])) {
         throw new HttpError(
@@ -46,7 +46,7 @@ export class RequestSize {
 export function recordTooLarge (bytes: number, bytesMax: number): Error {
   const err = new TooLargeError('A record', bytes, bytesMax)
   if (bytesMax < LARGE_BLOCK_BYTES_MAX) {
-    err.message += '. Send smaller records, or allow larger ones with: catenary stream alter NAME --block-size'
+    err.message += '. Send smaller records, or allow larger ones with: catenary stream alter NAME --record-size'
   }
 
   return err

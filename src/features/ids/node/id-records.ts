@@ -171,7 +171,7 @@ export class IdRecords {
   #hashOf (segment: SegmentId, frame: Frame, index: number): Uint8Array {
     if (frame.hashes == null && !verifyFrameWithHashes(frame)) {
       this.#options.scrubber.reportDamage(segment)
-      throw new BusyError(`The frame at height ${frame.height} of segment ${segment} is damaged on this node`)
+      throw new BusyError(`The batch at height ${frame.height} of segment ${segment} is damaged on this node`)
     }
 
     return frame.hashes!.subarray(index * HASH_BYTES, (index + 1) * HASH_BYTES)

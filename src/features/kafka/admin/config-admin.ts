@@ -382,7 +382,7 @@ export class ConfigAdmin {
       // Turning compaction off also drops the key index, so that the topic can get more partitions again.
       ...compact === false && cleanupOf(stored).includes('compact') ? { keyIndex: false, compact } : {},
       ...isNamed(['segment.bytes']) ? { segmentBytes } : {},
-      ...needsLargerBlocks ? { blockBytesMax: LARGE_BLOCK_BYTES_MAX } : {},
+      ...needsLargerBlocks ? { recordBytesMax: LARGE_BLOCK_BYTES_MAX } : {},
       ...isNamed(['compression.type']) ? { compression } : {}
     }
     const topic = Object.keys(settings).length > 0 ? await client.openStream(whole.stream) : undefined

@@ -4,7 +4,7 @@
  */
 import PQueue from 'p-queue'
 import { withDeadline } from '../../../base/deadline.js'
-import { BlockNotFoundError, CompactedError, DeadlineError, TrimmedError } from '../../../base/errors.js'
+import { RecordNotFoundError, CompactedError, DeadlineError, TrimmedError } from '../../../base/errors.js'
 import { encodeProof, toText } from '../../../chain/index.js'
 import { extentOf } from '../../../chain/proofs/proof-blocks.js'
 import { CONFIG_TYPE, RESOURCE } from '../topics/config-definitions.js'
@@ -78,7 +78,7 @@ export class ProofConfigs {
       } catch (err) {
         const { errorCode, errorMessage } = adminFailure(err, KAFKA.invalidRequest, session)
         const missing = codeOf(err, [
-          [BlockNotFoundError, KAFKA.offsetOutOfRange],
+          [RecordNotFoundError, KAFKA.offsetOutOfRange],
           [TrimmedError, KAFKA.offsetOutOfRange],
           [CompactedError, KAFKA.resourceNotFound]
         ])

@@ -356,7 +356,7 @@ function settingsOf (name: string, configs: Configs, replication: number, peer: 
     ...settingsFor(configs),
     // A compressed batch may unpack to a very large record, however small `max.message.bytes` is. So every topic allows
     // the largest blocks.
-    blockBytesMax: LARGE_BLOCK_BYTES_MAX,
+    recordBytesMax: LARGE_BLOCK_BYTES_MAX,
     placedKeys: false, // a key may be in any partition, because Kafka Streams places its changelogs' records itself
     replication,
     admins: adminsFor(peer)

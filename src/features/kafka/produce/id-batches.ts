@@ -9,7 +9,7 @@
 import { BusyError, NotMasterError, RepeatedIdsError, TooLargeError } from '../../../base/errors.js'
 import { lruCache } from '../../../base/lru-cache.js'
 import { Turns } from '../../../base/turns.js'
-import { FrameBuilder, frameBytesMax, idLogName, idOfRecord } from '../../../chain/index.js'
+import { FrameBuilder, batchBytesMax, idLogName, idOfRecord } from '../../../chain/index.js'
 import { REPEATED_IDS_MAX } from '../../../chain/pb/options.pb.js'
 import { repeatsIn } from '../../../protocols/append/repeated-ids.js'
 import { RecordError } from '../topics/topic-policy.js'
@@ -214,11 +214,11 @@ export class IdBatches {
   #frameOf (batch: IdBatch, records: readonly BatchRecord[], isNumbered: boolean): Frame {
     const { frames, numbers: { producer, sequence } } = batch
     const { descriptor } = this.#ownerOf(batch)
-    const bytesMax = frameBytesMax(descriptor)
+    const bytesMax = batchBytesMax(descriptor)
     const builder = new FrameBuilder({
       ...isNumbered ? { producer, sequences: true } : {},
       bytesMax,
-      largeBytesMax: descriptor.settings.blockBytesMax,
+      largeBytesMax: descriptor.settings.recordBytesMax,
       clock: this.#options.clock
     })
     for (const { index, data } of records) {

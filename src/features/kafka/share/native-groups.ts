@@ -203,5 +203,5 @@ export class NativeGroups {
 
 /** Returns true if a group's stream doesn't fit into the quota of its topic's owner. Waiting doesn't change that. */
 export function isQuotaOfTopic (err: unknown): err is QuotaError {
-  return err instanceof QuotaError && [MEASURED.streams.words, MEASURED.roomBytes.words].includes(err.what)
+  return err instanceof QuotaError && [MEASURED.streams.words, MEASURED.diskSpaceBytes.words].includes(err.what)
 }

@@ -165,10 +165,10 @@ export class ShareAdmin implements ShareGroupAdmin {
       return await this.#lagFromStart(partition, session)
     }
     const native = await natives.on(group, partition)
-    const { floor, end, lagBlocks } = await native.info({ signal: session.signal })
+    const { floor, end, lagRecords } = await native.info({ signal: session.signal })
     const startOffset = Math.max(floor, startOf(this.#runtime, partition.stream))
 
-    return { startOffset, lag: Math.min(lagBlocks, Math.max(0, end - startOffset)) }
+    return { startOffset, lag: Math.min(lagRecords, Math.max(0, end - startOffset)) }
   }
 
   /** Returns a partition's start, and the number of its records. */
@@ -177,9 +177,9 @@ export class ShareAdmin implements ShareGroupAdmin {
     const source = await client.openPartition(stream, { signal })
     const { end } = await source.tail({ fresh: true, signal })
     const startOffset = Math.min(end, startOf(this.#runtime, stream))
-    const { lagBlocks } = await lagOf(source, { floor: startOffset, isLeft: () => true }, end, clock, { signal })
+    const { lagRecords } = await lagOf(source, { floor: startOffset, isLeft: () => true }, end, clock, { signal })
 
-    return { startOffset, lag: lagBlocks }
+    return { startOffset, lag: lagRecords }
   }
 
   /** As in Kafka, this creates the group if it doesn't exist. */

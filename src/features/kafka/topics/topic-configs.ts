@@ -150,14 +150,14 @@ export function settingsFor (
 
 /**
  * Returns `max.message.bytes` for a topic that doesn't set it. Usually that is Kafka's default. If a native client has
- * chosen a `blockBytesMax` below the largest possible, that size is returned instead. The largest `blockBytesMax`
+ * chosen a `recordBytesMax` below the largest possible, that size is returned instead. The largest `recordBytesMax`
  * doesn't count as a choice: every stream that a Kafka client creates has it, because a compressed batch may unpack to
  * a large record.
  */
-export function messageBytesDefault ({ blockBytesMax }: Pick<Settings, 'blockBytesMax'>): number {
-  return blockBytesMax == null || blockBytesMax === LARGE_BLOCK_BYTES_MAX
+export function messageBytesDefault ({ recordBytesMax }: Pick<Settings, 'recordBytesMax'>): number {
+  return recordBytesMax == null || recordBytesMax === LARGE_BLOCK_BYTES_MAX
     ? Number(TOPIC_CONFIGS.get('max.message.bytes')!.default)
-    : blockBytesMax
+    : recordBytesMax
 }
 
 /**
@@ -226,7 +226,7 @@ export function overriddenBy (
 /** Returns all configs of a topic: those that are set, and the defaults of the others. */
 export function describeTopic (
   configs: Configs,
-  settings: Pick<Settings, 'replication' | 'blockBytesMax'>
+  settings: Pick<Settings, 'replication' | 'recordBytesMax'>
 ): DescribedConfig[] {
   const defaults = new Map([
     ['max.message.bytes', `${messageBytesDefault(settings)}`],

@@ -186,7 +186,7 @@ export function isLargeRecord (bytes: Uint8Array): boolean {
 
 export interface FramesOptions {
   readonly content: Content
-  readonly frameBytesMax: number
+  readonly batchBytesMax: number
   /** the maximum number of bytes of a record that gets a large frame of its own, as for `FrameBuilder` */
   readonly largeBytesMax?: number
   readonly producer?: Uint8Array
@@ -235,7 +235,7 @@ const PROGRESS = new Uint32Array(3)
 export function toFramesNatively (
   records: Uint8Array,
   { count, baseTime }: Batch,
-  { content, frameBytesMax, producer = NO_PRODUCER, sequence }: FramesOptions
+  { content, batchBytesMax, producer = NO_PRODUCER, sequence }: FramesOptions
 ): Frame[] | undefined {
   if (nativeBatches == null) {
     return undefined
@@ -248,7 +248,7 @@ export function toFramesNatively (
     const builder = new FrameBuilder({
       producer,
       sequence: sequence === 0 ? 0 : sequence + first,
-      bytesMax: frameBytesMax,
+      bytesMax: batchBytesMax,
       isShortLived: true,
       bytesExpected: FRAME_HEADER_BYTES + records.length - from + BLOCK_EXTRA_BYTES * (count - first)
     })
@@ -270,7 +270,7 @@ export function toFramesNatively (
 export function toFramesEach (
   records: Uint8Array,
   batch: Batch,
-  { content, frameBytesMax, largeBytesMax, producer = NO_PRODUCER, sequence }: FramesOptions
+  { content, batchBytesMax, largeBytesMax, producer = NO_PRODUCER, sequence }: FramesOptions
 ): Frame[] {
   const reader = new RecordReader(records, malformed)
   const frames: Frame[] = []
@@ -292,7 +292,7 @@ export function toFramesEach (
       builder = new FrameBuilder({
         producer,
         sequence: sequence === 0 ? 0 : sequence + index,
-        bytesMax: frameBytesMax,
+        bytesMax: batchBytesMax,
         largeBytesMax,
         bytesExpected: reader.length + 24 * batch.count
       })

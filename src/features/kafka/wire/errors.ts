@@ -9,7 +9,7 @@ import {
   InvalidArgumentError,
   InvalidDescriptorError,
   MalformedRecordError,
-  NoRoomError,
+  NoSpaceError,
   NotAllowedError,
   NotKnownYetError,
   NotMasterError,
@@ -148,7 +148,7 @@ const PRODUCE: typeof BOTH = [
   [StreamLockedError, KAFKA.policyViolation],
   [MalformedRecordError, KAFKA.invalidRecord],
   [TooLargeError, KAFKA.messageTooLarge],
-  [NoRoomError, KAFKA.kafkaStorageError],
+  [NoSpaceError, KAFKA.kafkaStorageError],
   [StorageError, KAFKA.kafkaStorageError],
   [BusyError, KAFKA.notEnoughReplicas],
   [StreamUnavailableError, KAFKA.notEnoughReplicas],
@@ -200,7 +200,7 @@ export function adminFailure (
     [QuotaError, KAFKA.policyViolation],
     [CatalogFullError, KAFKA.policyViolation],
     [DeadLettersError, KAFKA.policyViolation],
-    [NoRoomError, KAFKA.kafkaStorageError],
+    [NoSpaceError, KAFKA.kafkaStorageError],
     [InvalidArgumentError, invalid],
     [InvalidDescriptorError, invalid]
   ]) ?? KAFKA.requestTimedOut

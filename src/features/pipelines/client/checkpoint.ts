@@ -84,6 +84,6 @@ export function decodePipelineCheckpoint (bytes: Uint8Array): SignedCheckpoint {
   } catch (err) {
     throw err instanceof UpgradeNeededError
       ? err
-      : new InvalidArgumentError(`Not a block of a pipeline: ${(err as Error).message}`, { cause: err })
+      : new InvalidArgumentError(`Not a record of a pipeline: ${(err as Error).message}`, { cause: err })
   }
 }

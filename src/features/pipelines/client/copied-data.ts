@@ -2,22 +2,22 @@
 import { InvalidArgumentError } from '../../../base/errors.js'
 import { bytesEqual, idOfRecord } from '../../../chain/index.js'
 import { partitionOfRecord, partitionOfSequence } from '../../../chain/records/partitioner.js'
-import { asStored, bytesFor, isRecordData } from '../../../client/write/block-data.js'
+import { asStored, bytesFor, isRecordData } from '../../../client/write/record-input.js'
 import { copiedRecord } from '../../../client/write/copied-record.js'
 import { changedCopyOf, untypedDataOf } from '../../../client/write/typed-values.js'
 import type { Settings } from '../../../chain/index.js'
-import type { StreamBlock } from '../../../client/read/block.js'
-import type { BlockData } from '../../../client/write/block-data.js'
+import type { StreamRecord } from '../../../client/read/stream-record.js'
+import type { RecordInput } from '../../../client/write/record-input.js'
 import type { Schema, ValueType } from '../../../client/schema.js'
 
 /**
- * Returns the data to write for one block, or nothing to leave the block out. It is usually called once for each block.
- * It is called again for some blocks after a crash, an outage of the target, or a takeover by a client with another
- * peer id. The repeated call must return a record with the same key as the first call, so that the result goes to the
- * same partition.
+ * Returns the data to write for one record, or nothing to leave the record out. It is usually called once for each
+ * record. It is called again for some records after a crash, an outage of the target, or a takeover by a client with
+ * another peer id. The repeated call must return a record with the same key as the first call, so that the result goes
+ * to the same partition.
  */
-export type MapBlock<V = unknown, Data = BlockData> = (
-  block: StreamBlock<V>
+export type MapRecord<V = unknown, Data = RecordInput> = (
+  block: StreamRecord<V>
 ) => Data | null | undefined | Promise<Data | null | undefined>
 
 /** The result of a block, and its partition in the target. */
@@ -26,7 +26,7 @@ export interface Routed {
   readonly partition: number
 }
 
-export type RouteBlock = (block: StreamBlock) => Routed | undefined | Promise<Routed | undefined>
+export type RouteBlock = (block: StreamRecord) => Routed | undefined | Promise<Routed | undefined>
 
 /** The schemas of the handles that a pipeline reads and writes, if these are typed. */
 export interface PipeSchemas {
@@ -39,14 +39,14 @@ export function routeInto (
   source: Described,
   target: Described,
   count: number,
-  map: MapBlock | undefined,
+  map: MapRecord | undefined,
   schemas: PipeSchemas = {}
 ): RouteBlock {
   const mapBlock = map ?? copyBetween(source, target)
   const { content, placedKeys = false } = target.settings
   const toBytes = bytesFor(content)
   const areRecords = content === 'records' && source.settings.content === 'records'
-  const partitionOf = (data: Uint8Array, block: StreamBlock): number => {
+  const partitionOf = (data: Uint8Array, block: StreamRecord): number => {
     if (count === 1) {
       return 0
     }
@@ -59,7 +59,7 @@ export function routeInto (
     return (content === 'records' ? partitionOfRecord(data, count) : undefined) ??
       partitionOfSequence(block.height, block.partition, count)
   }
-  const route = (mapped: BlockData | null | undefined, block: StreamBlock): Routed | undefined => {
+  const route = (mapped: RecordInput | null | undefined, block: StreamRecord): Routed | undefined => {
     if (mapped == null) {
       return undefined
     }
@@ -105,16 +105,16 @@ type Described = { readonly settings: Pick<Settings, 'name' | 'content' | 'place
  * stream of bytes to a stream of records, a block's data becomes a record's value. In the other direction, only the
  * record's value is copied. A tombstone has no value, so copying it into a stream of bytes stops the pipeline.
  */
-function copyBetween ({ settings: source }: Described, { settings: target }: Described): MapBlock {
+function copyBetween ({ settings: source }: Described, { settings: target }: Described): MapRecord {
   if (source.content !== 'records' || target.content === 'records') {
     return ({ data }) => data
   }
 
   return block => {
-    const { value } = block.record()
+    const { value } = block.parts()
     if (value == null) {
       throw new InvalidArgumentError(
-        `block ${block.height} of ${source.name} is a tombstone, which ${target.name}, a stream of bytes, can't hold: write to a stream of records, or give a map that handles tombstones`
+        `record ${block.height} of ${source.name} is a tombstone, which ${target.name}, a stream of bytes, can't hold: write to a stream of records, or give a map that handles tombstones`
       )
     }
     return value
@@ -123,30 +123,30 @@ function copyBetween ({ settings: source }: Described, { settings: target }: Des
 
 /** Returns the copy of a block for a typed target; undefined if its schema leaves the value as it is. */
 function typedCopyOf (
-  block: StreamBlock,
+  block: StreamRecord,
   source: Described,
   target: Described,
   type: ValueType
-): BlockData | undefined {
+): RecordInput | undefined {
   const value = changedCopyOf(type, block)
   if (value == null || target.settings.content !== 'records') {
     return value
   }
 
-  return source.settings.content === 'records' ? { ...block.record(), value } : { value }
+  return source.settings.content === 'records' ? { ...block.parts(), value } : { value }
 }
 
 /** Returns true if a map has returned `block.data` unchanged. */
-function isDataOf ({ data }: StreamBlock, mapped: unknown): boolean {
+function isDataOf ({ data }: StreamRecord, mapped: unknown): boolean {
   return ArrayBuffer.isView(mapped) && mapped.buffer === data.buffer && mapped.byteOffset === data.byteOffset &&
     mapped.byteLength === data.byteLength
 }
 
 /** @throws {InvalidArgumentError} if a map has taken a whole encoded record for that record's value */
-function checkNotWrapped (mapped: BlockData, block: StreamBlock, { settings: source }: Described): void {
+function checkNotWrapped (mapped: RecordInput, block: StreamRecord, { settings: source }: Described): void {
   if (isRecordData(mapped) && isDataOf(block, mapped.value)) {
     throw new InvalidArgumentError(
-      `the map returned a record of ${source.name} in its encoded form as a value, with its key and its headers: use block.bytes() instead of block.data`
+      `the map returned a record of ${source.name} in its encoded form as a value, with its key and its headers: use record.bytes() instead of record.data`
     )
   }
 }
@@ -156,11 +156,11 @@ function checkNotWrapped (mapped: BlockData, block: StreamBlock, { settings: sou
  *
  * @throws {InvalidArgumentError} if the target is a stream of bytes, whose readers would misread the encoding
  */
-function wholeRecordOf (block: StreamBlock, { settings: source }: Described, target: Described): BlockData {
+function wholeRecordOf (block: StreamRecord, { settings: source }: Described, target: Described): RecordInput {
   const { name, content } = target.settings
   if (content !== 'records') {
     throw new InvalidArgumentError(
-      `the map returned a record of ${source.name} in its encoded form, and ${name} is a stream of bytes: return block.bytes()`
+      `the map returned a record of ${source.name} in its encoded form, and ${name} is a stream of bytes: return record.bytes()`
     )
   }
 

@@ -113,7 +113,7 @@ export class ErasureForwarder {
     // listing the erasures ensures that no copy of erased data is missed. If the pipeline reads an erased block after
     // this lookup, the block has no data, and so gets no copy.
     const coming = unwritten()
-    const waiting = open.find(({ ranges, blocks }) => countOf(without(ranges, coming)) < blocks)
+    const waiting = open.find(({ ranges, records: blocks }) => countOf(without(ranges, coming)) < blocks)
     const ready = open.filter(erasure => erasure.due! < (waiting?.due ?? Infinity))
     if (ready.length === 0) {
       return

@@ -1,10 +1,10 @@
 import { COPIES } from '../protocol/calls.js'
 import { askAnyNode } from '../../../client/ask-any-node.js'
 import type { Partitions } from '../../../client/partitions/partitions.js'
-import type { StreamCopies } from '../protocol/copies.pb.js'
+import type { DerivedStreams } from '../protocol/copies.pb.js'
 
 /** Returns the pipelines and dead-letter streams that copy any of these partitions, or their copies. */
-export async function findCopies (partitions: Partitions, signal: AbortSignal | undefined): Promise<StreamCopies> {
+export async function findCopies (partitions: Partitions, signal: AbortSignal | undefined): Promise<DerivedStreams> {
   const { connector } = partitions.context
   const found = await partitions.eachCurrent(
     signal,

@@ -6,10 +6,10 @@ import {
   recoveryThatLost
 } from '../../../chain/index.js'
 import { BrokenChainError, TrimmedError } from '../../../base/errors.js'
-import { VerifiedBatch } from '../../../client/read/block.js'
+import { VerifiedBatch } from '../../../client/read/stream-record.js'
 import { copiedRecord } from '../../../client/write/copied-record.js'
 import type { Height, Sequence } from '../../../chain/index.js'
-import type { StreamBlock } from '../../../client/read/block.js'
+import type { StreamRecord } from '../../../client/read/stream-record.js'
 import type { Partition } from '../../../client/partition.js'
 
 export interface LineageOptions {
@@ -20,7 +20,7 @@ export interface LineageOptions {
    * Returns what this partition of the target should have for a source block. If this function is given, the check also
    * compares the target's data with its results, and verifies that no result is missing in the target.
    */
-  readonly made?: ((block: StreamBlock) => Promise<Uint8Array | undefined>) | undefined
+  readonly made?: ((block: StreamRecord) => Promise<Uint8Array | undefined>) | undefined
   /** height in the source where the pipeline began */
   readonly begun: Height
   /** height in the source below which all blocks are done, according to the last checkpoint */
@@ -29,17 +29,17 @@ export interface LineageOptions {
 }
 
 export interface LineageReport {
-  /** number of verified blocks of the target, each created from one block of the source */
-  readonly blocks: number
-  /** number of the source's blocks without a result in the target */
+  /** number of verified records of the target, each created from one record of the source */
+  readonly records: number
+  /** number of the source's records without a result in the target */
   readonly leftOut: number
-  /** number of the target's blocks whose source blocks were trimmed or compacted since */
+  /** number of the target's records whose source records were trimmed or compacted since */
   readonly notCheckable: number
-  /** number of the target's blocks whose source blocks a recovery has cut off since */
-  readonly ofLostBlocks: number
-  /** number of the target's blocks whose data, or that of their source blocks, was erased since */
+  /** number of the target's records whose source records a recovery has cut off since */
+  readonly ofLostRecords: number
+  /** number of the target's records whose data, or that of their source records, was erased since */
   readonly erased: number
-  /** true if `map` was called again for each block, and returned the same results */
+  /** true if `map` was called again for each record, and returned the same results */
   readonly isMapChecked: boolean
 }
 
@@ -58,7 +58,7 @@ export async function checkLineage (
   let blocks = 0
   let leftOut = 0
   let notCheckable = 0
-  let ofLostBlocks = 0
+  let ofLostRecords = 0
   let erased = 0
   /**
    * True if the source's blocks can be checked for omissions from here on. If the target was trimmed or compacted, this
@@ -75,7 +75,7 @@ export async function checkLineage (
   const passUpTo = async (height: Height): Promise<void> => {
     for (let block = await originals.peek(); block != null && block.height < height; block = await originals.peek()) {
       if (isWhole && made != null && !block.isErased && await made(block) != null) {
-        throw new BrokenChainError(`pipeline ${name} left out block ${block.token}, which something is made of`, at)
+        throw new BrokenChainError(`pipeline ${name} left out record ${block.token}, which something is made of`, at)
       }
       leftOut += isWhole ? 1 : 0
       originals.take()
@@ -94,7 +94,7 @@ export async function checkLineage (
           const height = cursor.sequence - 1
           if (cursor.sequence <= last) {
             throw new BrokenChainError(
-              `pipeline ${name} has made two blocks of the one at height ${height}, or not in order`,
+              `pipeline ${name} has made two records of the one at height ${height}, or not in order`,
               at
             )
           }
@@ -104,14 +104,14 @@ export async function checkLineage (
             continue
           }
           if (recoveryThatLost(recoveries, height) != null) {
-            ofLostBlocks++
+            ofLostRecords++
             continue
           }
           await passUpTo(height)
           const block = await originals.peek()
           if (block?.height !== height) {
             throw new BrokenChainError(
-              `pipeline ${name} wrote it for height ${height}, where the source has no block`,
+              `pipeline ${name} wrote it for height ${height}, where the source has no record`,
               at
             )
           }
@@ -130,20 +130,20 @@ export async function checkLineage (
     await originals.end()
   }
 
-  return { blocks, leftOut, notCheckable, ofLostBlocks, erased, isMapChecked: made != null }
+  return { records: blocks, leftOut, notCheckable, ofLostRecords, erased, isMapChecked: made != null }
 }
 
 /** @throws {BrokenChainError} unless the target's block at the cursor has the data that the map returns for `block` */
 function checkMade (
   made: Uint8Array | undefined,
   cursor: BlockCursor,
-  block: StreamBlock,
+  block: StreamRecord,
   { name, target }: Pick<LineageOptions, 'name' | 'target'>
 ): void {
   // The pipeline may have signed its result.
   const comparable = (data: Uint8Array): Uint8Array => target.settings.content === 'records' ? copiedRecord(data) : data
   if (made == null || !bytesEqual(comparable(made), comparable(cursor.data))) {
-    throw new BrokenChainError(`pipeline ${name} has made something else of block ${block.token}`, cursor.height)
+    throw new BrokenChainError(`pipeline ${name} has made something else of record ${block.token}`, cursor.height)
   }
 }
 
@@ -175,15 +175,15 @@ export async function horizonOf (stream: Partition, signal: AbortSignal | undefi
 /** Iterates over the source's data blocks, including erased ones. */
 class Originals {
   readonly from: Height
-  readonly #blocks: AsyncGenerator<StreamBlock, void, undefined>
-  #next: StreamBlock | undefined
+  readonly #blocks: AsyncGenerator<StreamRecord, void, undefined>
+  #next: StreamRecord | undefined
 
   constructor (source: Partition, from: Height, signal: AbortSignal | undefined) {
     this.from = from
     this.#blocks = blocksOf(source.frames({ from, signal }))
   }
 
-  async peek (): Promise<StreamBlock | undefined> {
+  async peek (): Promise<StreamRecord | undefined> {
     if (this.#next == null) {
       const { value } = await this.#blocks.next()
       this.#next = value ?? undefined
@@ -201,8 +201,8 @@ class Originals {
   }
 }
 
-async function* blocksOf (batches: AsyncIterable<VerifiedBatch>): AsyncGenerator<StreamBlock, void, undefined> {
+async function* blocksOf (batches: AsyncIterable<VerifiedBatch>): AsyncGenerator<StreamRecord, void, undefined> {
   for await (const batch of batches) {
-    yield* new VerifiedBatch({ ...batch, withErased: true }).blocks()
+    yield* new VerifiedBatch({ ...batch, withErased: true }).records()
   }
 }

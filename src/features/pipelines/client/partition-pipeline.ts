@@ -10,7 +10,7 @@ import { AnySignal, unlessAborted } from '../../../base/abort.js'
 import { pause, withDeadline } from '../../../base/deadline.js'
 import {
   DeadlineError,
-  LostBlocksError,
+  LostRecordsError,
   PipelineStoppedError,
   ProducerForgottenError,
   SequenceGapError,
@@ -32,7 +32,7 @@ import { onlyGiven } from '../../../base/undefined-options.js'
 import type { Clock } from '../../../base/clock.js'
 import type { Height, HeightRange } from '../../../chain/index.js'
 import type { Partition } from '../../../client/partition.js'
-import type { StreamBlock } from '../../../client/read/block.js'
+import type { StreamRecord } from '../../../client/read/stream-record.js'
 import type { From } from '../../../client/validators.js'
 import type { PipelineCheckpoint, PipelinePlace } from './checkpoint.js'
 import type { Routed, RouteBlock } from './copied-data.js'
@@ -87,7 +87,7 @@ const MAP_TRIES = 6
  */
 function isPassing (err: unknown): boolean {
   return err instanceof HeldElsewhere || err instanceof SequenceGapError || err instanceof SequenceTakenError ||
-    err instanceof ProducerForgottenError || err instanceof LostBlocksError ||
+    err instanceof ProducerForgottenError || err instanceof LostRecordsError ||
     (err instanceof Error && 'retryable' in err && isRetryable(err))
 }
 
@@ -97,7 +97,7 @@ function isPassing (err: unknown): boolean {
  * @throws `err` if it is any other error
  */
 function afterGap (err: unknown): Height {
-  if (err instanceof LostBlocksError) {
+  if (err instanceof LostRecordsError) {
     return err.resumeAt
   }
   throw err
@@ -162,7 +162,7 @@ export class PartitionPipeline {
     const failure = `Pipeline ${name} can't continue with ${ownNameOf(source.settings)}`
     const remedy = `run "catenary pipeline delete ${wholeNameOf(firstTarget.settings)} ${name}", and start it again`
     if (err instanceof TrimmedError && err.stream === source.id) {
-      err.message = `${failure}: the blocks below height ${err.height} were trimmed before it had read them all. ` +
+      err.message = `${failure}: the records below height ${err.height} were trimmed before it had read them all. ` +
         `To continue without them, ${remedy}`
     } else if (err instanceof OtherSourceError) {
       err.message = `${failure}: ${err.message}. Give this pipeline another name. ` +
@@ -328,7 +328,7 @@ class Run {
       const { horizon = 0 } = lock.checkpoint
       const reading = onlyGiven({ from: this.#reached, horizon, follow: true, authors, onRejected, signal })
       for await (const batch of source.batches(reading)) {
-        for (const block of batch.blocks()) {
+        for (const block of batch.records()) {
           const written = this.#write(block, windowBytes)
           if (written != null) {
             await unlessAborted(written, signal)
@@ -384,7 +384,7 @@ class Run {
   }
 
   /** Maps and writes a block; returns a promise only if the caller has to wait. */
-  #write (block: StreamBlock, windowBytes: number): Promise<void> | undefined {
+  #write (block: StreamRecord, windowBytes: number): Promise<void> | undefined {
     try {
       const routed = this.#options.route(block)
       const lane = routed instanceof Promise || routed == null ? undefined : this.#lanes.get(routed.partition)
@@ -405,7 +405,7 @@ class Run {
   /**
    * Maps and writes a block, and retries if the map fails. No block is skipped: repeated failures stop the pipeline.
    */
-  async #writeSlowly (block: StreamBlock, first: RouteBlock, windowBytes: number): Promise<void> {
+  async #writeSlowly (block: StreamRecord, first: RouteBlock, windowBytes: number): Promise<void> {
     const { name, route } = this.#options
     const { signal } = this.#ending
     let tries = 0
@@ -452,7 +452,7 @@ class Run {
         looking ??= inParallel([...this.#lanes.values()], 1, async lane => {
           await lane.look(signal).catch((err: unknown) => {
             // Only lost blocks end the run. Any other error is ignored, because the check is repeated soon.
-            if (err instanceof LostBlocksError) {
+            if (err instanceof LostRecordsError) {
               this.#fail(err)
             }
           })

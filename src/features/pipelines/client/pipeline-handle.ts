@@ -15,23 +15,23 @@ import type { Height, StreamId, Timestamp } from '../../../chain/index.js'
 import type { CallOptions } from '../../../client/options.js'
 import type { LineageReport } from './lineage.js'
 import type { PipelineCheckpoint } from './checkpoint.js'
-import type { MapBlock } from './copied-data.js'
+import type { MapRecord } from './copied-data.js'
 import type { Partition } from '../../../client/partition.js'
 import type { StreamHandle } from '../../../client/partitions/partitions.js'
 import type { ExactPosition } from '../../../client/partitions/position.js'
-import type { StreamBlock } from '../../../client/read/block.js'
-import type { BlockData } from '../../../client/write/block-data.js'
+import type { StreamRecord } from '../../../client/read/stream-record.js'
+import type { RecordInput } from '../../../client/write/record-input.js'
 
 /** A pipeline's state in one partition of its source, at its last checkpoint. */
 export interface PipelineReport {
   readonly name: string
   /** the id of the stream that the pipeline reads */
   readonly source: StreamId
-  /** height in the source below which all blocks are done */
+  /** height in the source below which all records are done */
   readonly upTo: Height
   /** the height at which the source ends; undefined if the source isn't a stream of this cluster */
   readonly end?: Height
-  /** number of the source's blocks from `upTo` to `end` */
+  /** number of the source's records from `upTo` to `end` */
   readonly lag?: number
   /** false if the pipeline was stopped, or has written no checkpoint for so long that another instance may take over */
   readonly isRunning: boolean
@@ -55,21 +55,21 @@ export interface PipelineReport {
 }
 
 /**
- * A pipeline's state at the last checkpoints of all partitions of its source. The numbers of blocks and erasures are
+ * A pipeline's state at the last checkpoints of all partitions of its source. The numbers of records and erasures are
  * sums over these partitions. `source`, `peer` and `runs` are those of partition 0.
  */
 export interface PipelineInfo extends Omit<PipelineReport, 'upTo' | 'end'> {
-  /** position in the source below which all blocks are done */
+  /** position in the source below which all records are done */
   readonly upTo: ExactPosition
   /** one report for each partition of the source on which the pipeline has begun */
   readonly partitions: ReadonlyArray<PipelineReport & { readonly partition: number }>
 }
 
-export interface VerifyPipelineOptions<V = unknown, Data = BlockData> {
+export interface VerifyPipelineOptions<V = unknown, Data = RecordInput> {
   /** the stream that the pipeline reads. It is only needed if that stream is in another cluster, or typed */
   readonly source?: StreamHandle | undefined
-  /** the pipeline's `map`, which is called again to verify the data and the omitted blocks */
-  readonly map?: MapBlock<V, Data>
+  /** the pipeline's `map`, which is called again to verify the data and the omitted records */
+  readonly map?: MapRecord<V, Data>
   /** with `map`: the pipeline's `authors`, so that the records which it has rejected don't count as omitted */
   readonly authors?: readonly string[]
   readonly signal?: AbortSignal | undefined
@@ -79,7 +79,7 @@ const VERIFY_OPTIONS = new Options(
   'pipeline.verify',
   {
     source: objectWith<StreamHandle>('a stream', 'parts'),
-    map: callback<MapBlock>().notUndefined('leave the data unverified'),
+    map: callback<MapRecord>().notUndefined('leave the data unverified'),
     authors: AUTHOR_TABLE.authors,
     signal: abortSignal
   } satisfies OptionTable<VerifyPipelineOptions>
@@ -87,7 +87,7 @@ const VERIFY_OPTIONS = new Options(
 const pipelineName = text(100).needed
 
 /** A pipeline that writes to a stream. Returned by `Stream.pipeline`. */
-export class PipelineHandle<Data = BlockData> {
+export class PipelineHandle<Data = RecordInput> {
   readonly name: string
   readonly #target: Partitions
 
@@ -126,10 +126,10 @@ export class PipelineHandle<Data = BlockData> {
   }
 
   /**
-   * Verifies with the chains of both streams that each block that the pipeline has written was created from one block
+   * Verifies with the chains of both streams that each record that the pipeline has written was created from one record
    * of its source, in order and without duplicates. It reads the target once for each partition of the source.
    *
-   * @throws {BrokenChainError} naming the first invalid block
+   * @throws {BrokenChainError} naming the first invalid record
    */
   async verify<V> (options?: VerifyPipelineOptions<V, Data>): Promise<LineageReport> {
     const checked = VERIFY_OPTIONS.of(options)
@@ -138,8 +138,8 @@ export class PipelineHandle<Data = BlockData> {
   }
 
   /**
-   * Deletes the pipeline's checkpoints. The blocks that the pipeline has written stay in the target. Stop the pipeline
-   * first: a running pipeline would write new checkpoints, and continue after the last block that it has written.
+   * Deletes the pipeline's checkpoints. The records that the pipeline has written stay in the target. Stop the pipeline
+   * first: a running pipeline would write new checkpoints, and continue after the last record that it has written.
    */
   async delete (options?: CallOptions): Promise<void> {
     const { signal } = CALL_OPTIONS.delete.of(options)
@@ -197,10 +197,10 @@ async function partsOfPipelines (
 
 function sumOf (reports: readonly LineageReport[]): LineageReport {
   return reports.reduce((sum, report) => ({
-    blocks: sum.blocks + report.blocks,
+    records: sum.records + report.records,
     leftOut: sum.leftOut + report.leftOut,
     notCheckable: sum.notCheckable + report.notCheckable,
-    ofLostBlocks: sum.ofLostBlocks + report.ofLostBlocks,
+    ofLostRecords: sum.ofLostRecords + report.ofLostRecords,
     erased: sum.erased + report.erased,
     isMapChecked: sum.isMapChecked && report.isMapChecked
   }))
@@ -264,7 +264,7 @@ export class PartHandle {
     const reports: LineageReport[] = []
     for (const [index, target] of all.entries()) {
       const check = authors && source.authors.checkFor({ authors })
-      const made = route && (async (block: StreamBlock) => {
+      const made = route && (async (block: StreamRecord) => {
         const range = { from: block.height, to: block.height + 1 }
         const rejected = check &&
           await source.context.calls.run(signal, async signal => await check.rejectedAmong([block], range, signal))
@@ -280,7 +280,7 @@ export class PartHandle {
 
     // The check of the target's partition 0 counts a source block as left out if its result went to another partition
     // of the target. So these blocks are subtracted.
-    return { ...sum, leftOut: Math.max(0, reports[0]!.leftOut - (sum.blocks - reports[0]!.blocks)) }
+    return { ...sum, leftOut: Math.max(0, reports[0]!.leftOut - (sum.records - reports[0]!.records)) }
   }
 
   async delete ({ signal }: CallOptions): Promise<void> {

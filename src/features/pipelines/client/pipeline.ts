@@ -18,9 +18,9 @@ import { mustSign } from '../../../client/authors/signing.js'
 import type { Height } from '../../../chain/index.js'
 import type { Partitions } from '../../../client/partitions/partitions.js'
 import type { ExactPosition, Place, Position } from '../../../client/partitions/position.js'
-import type { MapBlock } from './copied-data.js'
+import type { MapRecord } from './copied-data.js'
 import type { From } from '../../../client/validators.js'
-import type { BlockData } from '../../../client/write/block-data.js'
+import type { RecordInput } from '../../../client/write/record-input.js'
 import type { AuthorOptions } from '../../../client/authors/author-options.js'
 import type { SignOption } from '../../../client/authors/signing.js'
 
@@ -33,29 +33,29 @@ const LOOK_EVERY_MS = 2_000
  */
 const FENCE_LOOK_MS = 500
 
-export interface PipeOptions<V = unknown, Data = BlockData> extends SignOption, AuthorOptions {
+export interface PipeOptions<V = unknown, Data = RecordInput> extends SignOption, AuthorOptions {
   /** The pipeline's name. If a pipeline with this name exists, it continues from its last position. */
   readonly name: string
   /**
-   * Returns the data to write for a block, or nothing to leave the block out.
+   * Returns the data to write for a record, or nothing to leave the record out.
    *
-   * Without a map, the pipeline copies each block, into the same partition if both streams have the same number of
-   * partitions. If only one of the streams has records, a record's value corresponds to a block's data in the other
+   * Without a map, the pipeline copies each record, into the same partition if both streams have the same number of
+   * partitions. If only one of the streams has records, a record's value corresponds to a record's data in the other
    * stream. A tombstone has no value, so copying one into a stream of bytes stops the pipeline.
    *
    * @default a copy
    */
-  readonly map?: MapBlock<V, Data>
+  readonly map?: MapRecord<V, Data>
   /** position in the source where a new pipeline begins @default 'start' */
   readonly from?: Position
-  /** called regularly with the position in the source below which all blocks are done; must not throw */
+  /** called regularly with the position in the source below which all records are done; must not throw */
   readonly onProgress?: ((position: ExactPosition) => void) | undefined
   readonly signal?: AbortSignal | undefined
 }
 
 export const PIPE_OPTIONS = new Options('pipe', {
   name: text(95).needed,
-  map: callback<MapBlock>().notUndefined('copy all records as they are'),
+  map: callback<MapRecord>().notUndefined('copy all records as they are'),
   from: position.or('start').notUndefined('begin with the oldest record'),
   sign: flag,
   ...AUTHOR_TABLE,
@@ -96,7 +96,7 @@ export class Pipeline {
     const { name: sourceName, settings: { durability } } = source.first
     if (durability !== 'sync') {
       throw new InvalidArgumentError(
-        `pipe: the source must have durability sync, and ${sourceName} has ${durability}: blocks that it loses could not be removed from ${target.first.name}`
+        `pipe: the source must have durability sync, and ${sourceName} has ${durability}: records that it loses could not be removed from ${target.first.name}`
       )
     }
   }

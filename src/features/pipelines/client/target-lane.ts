@@ -1,5 +1,5 @@
 /** A lane writes a pipeline's results from one partition of its source to one partition of its target. */
-import { LostBlocksError, PipelineStoppedError, TrimmedError } from '../../../base/errors.js'
+import { LostRecordsError, PipelineStoppedError, TrimmedError } from '../../../base/errors.js'
 import { bytesEqual } from '../../../chain/index.js'
 import { lastSequenceOf, SequenceWriter } from '../../../client/write/sequence-writer.js'
 import { firstKept } from './lineage.js'
@@ -69,7 +69,7 @@ export class TargetLane {
    * Checks that the pipeline has written nothing after its last known block, and moves `place.end` forward. A later
    * search for the pipeline's last block then has less to read, and doesn't depend on blocks that may be trimmed.
    *
-   * @throws {LostBlocksError} if a recovery may have cut off the pipeline's last block. An idle pipeline wouldn't
+   * @throws {LostRecordsError} if a recovery may have cut off the pipeline's last block. An idle pipeline wouldn't
    *   notice that otherwise
    */
   async look (signal: AbortSignal): Promise<void> {
@@ -81,7 +81,7 @@ export class TargetLane {
     const { end } = await target.tail({ fresh: true, signal })
     const recovery = (await target.recoveries({ signal })).find(({ resumeAt }) => place.end < resumeAt)
     if (recovery != null) {
-      throw new LostBlocksError(target.id, recovery.id, recovery.cut, recovery.resumeAt)
+      throw new LostRecordsError(target.id, recovery.id, recovery.cut, recovery.resumeAt)
     }
     const last = await lastSequenceOf(target, producer, signal)
     // The search stops at the target's current end. Otherwise it might never finish, because other producers may write

@@ -5,7 +5,7 @@ import { ensureCopier } from '../../../cluster/add-copier.js'
 import type { StreamId } from '../../../chain/index.js'
 import type { NamedStream } from '../../../cluster/catalog.js'
 import type { Core } from '../../../node/feature.js'
-import type { AddCopierRequest, FindCopiesRequest, StreamCopies } from '../protocol/copies.pb.js'
+import type { AddCopierRequest, FindCopiesRequest, DerivedStreams } from '../protocol/copies.pb.js'
 
 export type CopierServiceOptions = Pick<Core, 'access' | 'catalog' | 'catalogStream' | 'changeQuota'>
 
@@ -38,7 +38,7 @@ export class CopierService {
   }
 
   /** Returns the pipelines that read the stream, those that read their targets, and so on. */
-  async findCopies ({ stream }: FindCopiesRequest): Promise<StreamCopies> {
+  async findCopies ({ stream }: FindCopiesRequest): Promise<DerivedStreams> {
     const { catalog, catalogStream } = this.#options
     await catalogStream.catchUp()
     const graph = catalog.copyGraph()
@@ -66,7 +66,7 @@ export class CopierService {
       catalog.copyGraph().from(stream).some(one => one.kind !== 'transactions' && ownStreamOf(catalog, one) != null)
     ) {
       throw new InvalidArgumentError(
-        `${name} can't get the durability interval, because a power failure could then remove blocks that a pipeline has copied. Delete its pipelines first, with: catenary pipeline delete TARGET NAME`
+        `${name} can't get the durability interval, because a power failure could then remove records that a pipeline has copied. Delete its pipelines first, with: catenary pipeline delete TARGET NAME`
       )
     }
   }

@@ -9,7 +9,7 @@ import type { Height } from '../../../chain/index.js'
 import type { Ack } from '../../../chain/ack.js'
 import type { Position } from '../../../client/partitions/position.js'
 import type { Trust } from '../../../client/validators.js'
-import type { RecordData } from '../../../client/write/block-data.js'
+import type { RecordData } from '../../../client/write/record-input.js'
 import type { AuthorOptions, AuthorsOption } from '../../../client/authors/author-options.js'
 import type { SignOption } from '../../../client/authors/signing.js'
 
@@ -70,7 +70,7 @@ export interface PutOptions extends DeleteOptions {
 
 export interface UpdateOptions extends Pick<PutOptions, 'headers' | 'sign' | 'signal'>, AuthorsOption {
   /**
-   * Identifies the cause of the update, for example by the token of the block that a worker handles. If the same key
+   * Identifies the cause of the update, for example by the token of the record that a worker handles. If the same key
    * was already updated with this id within the stream's `idWindowMs`, the result of `change` is dropped, and the call
    * returns the first update's position with `repeated: true`. One id can update several keys, each of them once.
    */

@@ -2,7 +2,7 @@ import { AnySignal } from '../../../base/abort.js'
 import { ClosedError } from '../../../base/errors.js'
 import { toHex } from '../../../chain/index.js'
 import { tableKeyOf } from './table-watch.js'
-import type { StreamBlock } from '../../../client/read/block.js'
+import type { StreamRecord } from '../../../client/read/stream-record.js'
 import type { TableChange, TableKey } from './table-watch.js'
 
 /**
@@ -16,9 +16,9 @@ const BYTES_MARK = '\ud800'
  * behind writes, and longer while the stream is unavailable. If the view can no longer follow the stream, every use of
  * it throws the reason.
  */
-export class TableView<T = unknown> implements Iterable<[TableKey, StreamBlock<T>]> {
+export class TableView<T = unknown> implements Iterable<[TableKey, StreamRecord<T>]> {
   readonly #following: AnySignal
-  #records = new Map<string, StreamBlock<T>>()
+  #records = new Map<string, StreamRecord<T>>()
   #ended: Promise<void> = Promise.resolve()
   #failure: { readonly err: unknown } | undefined
 
@@ -48,7 +48,7 @@ export class TableView<T = unknown> implements Iterable<[TableKey, StreamBlock<T
     return this.#current.size
   }
 
-  get (key: TableKey): StreamBlock<T> | undefined {
+  get (key: TableKey): StreamRecord<T> | undefined {
     return this.#current.get(nameOf(key))
   }
 
@@ -62,23 +62,23 @@ export class TableView<T = unknown> implements Iterable<[TableKey, StreamBlock<T
     }
   }
 
-  values (): IterableIterator<StreamBlock<T>> {
+  values (): IterableIterator<StreamRecord<T>> {
     return this.#current.values()
   }
 
-  *entries (): Generator<[TableKey, StreamBlock<T>], void, undefined> {
+  *entries (): Generator<[TableKey, StreamRecord<T>], void, undefined> {
     for (const [name, block] of this.#current) {
-      yield [name.startsWith(BYTES_MARK) ? block.record().key! : name, block]
+      yield [name.startsWith(BYTES_MARK) ? block.parts().key! : name, block]
     }
   }
 
-  forEach (call: (block: StreamBlock<T>, key: TableKey, view: this) => void): void {
+  forEach (call: (block: StreamRecord<T>, key: TableKey, view: this) => void): void {
     for (const [key, block] of this.entries()) {
       call(block, key, this)
     }
   }
 
-  [Symbol.iterator] (): Generator<[TableKey, StreamBlock<T>], void, undefined> {
+  [Symbol.iterator] (): Generator<[TableKey, StreamRecord<T>], void, undefined> {
     return this.entries()
   }
 
@@ -91,7 +91,7 @@ export class TableView<T = unknown> implements Iterable<[TableKey, StreamBlock<T
     this.#records = new Map()
   }
 
-  get #current (): ReadonlyMap<string, StreamBlock<T>> {
+  get #current (): ReadonlyMap<string, StreamRecord<T>> {
     if (this.#failure != null) {
       throw this.#failure.err
     }
@@ -101,11 +101,11 @@ export class TableView<T = unknown> implements Iterable<[TableKey, StreamBlock<T
 
   /** Applies changes to the view. After a reset, the old content stays visible until the new content is complete. */
   async #follow (changes: AsyncIterable<TableChange<T>>, onReady: () => void): Promise<void> {
-    let records = new Map<string, StreamBlock<T>>()
+    let records = new Map<string, StreamRecord<T>>()
     for await (const change of changes) {
       switch (change.type) {
         case 'put':
-          records.set(nameOf(change.key), change.block.detached())
+          records.set(nameOf(change.key), change.record.detached())
           break
         case 'delete':
           records.delete(nameOf(change.key))

@@ -8,7 +8,7 @@ import {
   CatenaryError,
   ClosedError,
   InvalidArgumentError,
-  LostBlocksError,
+  LostRecordsError,
   MissedDeletesError,
   TrimmedError
 } from '../../../base/errors.js'
@@ -26,7 +26,7 @@ import { onlyGiven } from '../../../base/undefined-options.js'
 import type { Height } from '../../../chain/index.js'
 import type { Partition } from '../../../client/partition.js'
 import type { Heights } from '../../../client/partitions/position.js'
-import type { StreamBlock } from '../../../client/read/block.js'
+import type { StreamRecord } from '../../../client/read/stream-record.js'
 import type { ReadBatch } from '../../../client/read/survivor-batch.js'
 import type { Trust } from '../../../client/validators.js'
 import type { Schema } from '../../../client/schema.js'
@@ -40,9 +40,9 @@ export type TableKey = string | Uint8Array
 
 export type TableChange<T = unknown> =
   /** `block` is the new record */
-  | { readonly type: 'put', readonly key: TableKey, readonly block: StreamBlock<T> }
+  | { readonly type: 'put', readonly key: TableKey, readonly record: StreamRecord<T> }
   /** `block` is the tombstone */
-  | { readonly type: 'delete', readonly key: TableKey, readonly block: StreamBlock }
+  | { readonly type: 'delete', readonly key: TableKey, readonly record: StreamRecord }
   /**
    * The changes so far include everything that was acknowledged before the call of `watch`, or before the last `reset`.
    */
@@ -128,7 +128,7 @@ export class TableWatch {
         return
       } catch (err) {
         signal.throwIfAborted()
-        if (err instanceof TrimmedError || err instanceof LostBlocksError || err instanceof MissedDeletesError) {
+        if (err instanceof TrimmedError || err instanceof LostRecordsError || err instanceof MissedDeletesError) {
           const hasBegun = this.#isReady || this.#cursors.some(({ height }) => height != null)
           this.#begin([], false)
           if (hasBegun) {
@@ -175,12 +175,12 @@ export class TableWatch {
         }
         checkNotTrimmed(batch, cursor.first)
         cursor.horizon ??= horizon
-        for (const block of batch.blocks()) {
-          const { key, value } = block.record()
+        for (const block of batch.records()) {
+          const { key, value } = block.parts()
           cursor.height = block.height + 1
           if (key != null && (prefix == null || bytesEqual(key.subarray(0, prefix.length), prefix))) {
             cursor.first ??= block.height
-            yield { type: value == null ? 'delete' : 'put', key: tableKeyOf(key), block: block.withSchema(schema) }
+            yield { type: value == null ? 'delete' : 'put', key: tableKeyOf(key), record: block.withSchema(schema) }
           }
         }
         checkNotTrimmed(batch, cursor.first)
@@ -206,7 +206,7 @@ export class TableWatch {
    * Begins the read of one partition. It checks the position itself, because an ordinary read wouldn't always report
    * that earlier records were lost or trimmed.
    *
-   * @throws {LostBlocksError} if a recovery has cut off records before the position
+   * @throws {LostRecordsError} if a recovery has cut off records before the position
    * @throws {TrimmedError} if the position is trimmed
    * @throws {InvalidArgumentError} if the position is after the end
    */
@@ -216,7 +216,7 @@ export class TableWatch {
     const tail = await stream.tail({ trust, signal })
     const lost = from == null ? undefined : recoveryThatLost(await stream.recoveries({ signal }), from - 1)
     if (lost != null && from !== lost.resumeAt) {
-      throw new LostBlocksError(stream.id, lost.id, lost.cut, lost.resumeAt)
+      throw new LostRecordsError(stream.id, lost.id, lost.cut, lost.resumeAt)
     }
     const start = cursor.first == null ? 0 : await stream.heightOf('start', { signal })
     if (from != null && from < start) {

@@ -6,7 +6,7 @@ import { concat, decodeRecord, fromText, sha256, toHex, toText } from '../../../
 import { closeLimit } from '../../../client/closing.js'
 import { partitionOfKey } from '../../../chain/records/partitioner.js'
 import { recordKey } from '../../../client/validators.js'
-import { asStored, bytesFor } from '../../../client/write/block-data.js'
+import { asStored, bytesFor } from '../../../client/write/record-input.js'
 import { checkUpdate } from '../../../client/write/typed-values.js'
 import { checkCondition } from '../../../client/write/write-options.js'
 import { blocksOfPage, KeyFinder } from '../../../client/read/key-finder.js'
@@ -24,10 +24,10 @@ import type { CloseOptions } from '../../../client/closing.js'
 import type { Partitions } from '../../../client/partitions/partitions.js'
 import type { Heights, Read } from '../../../client/partitions/position.js'
 import type { PartitionAppender } from '../../../client/write/appender.js'
-import type { StreamBlock } from '../../../client/read/block.js'
+import type { StreamRecord } from '../../../client/read/stream-record.js'
 import type { ProveOptions } from '../../../client/read/read-options.js'
-import type { AppendResult } from '../../../client/write/acked-frame.js'
-import type { RecordData } from '../../../client/write/block-data.js'
+import type { AppendResult } from '../../../client/write/acked-batch.js'
+import type { RecordData } from '../../../client/write/record-input.js'
 import type { AppendOptions } from '../../../client/write/write-options.js'
 import type {
   DeleteOptions,
@@ -59,7 +59,7 @@ export type TableData = NonNullable<RecordData['value']>
 type TableValue<In> = [In] extends [never] ? TableData : NonNullable<In>
 
 /** A record with a proof that it is in its stream. */
-export type ProvenRecord<T = unknown> = StreamBlock<T> & { readonly proof: Proof }
+export type ProvenRecord<T = unknown> = StreamRecord<T> & { readonly proof: Proof }
 
 type CheckedGet = ReturnType<typeof TABLE_OPTIONS.get.of>
 
@@ -101,14 +101,14 @@ export class Table<T = unknown, In = InputOf<T>> {
   /**
    * Returns the latest record of a key; undefined if the key is absent or deleted. Erased records don't count.
    *
-   * @throws {UnconfirmedError} if no majority of the shards has given the same answer by the deadline
+   * @throws {UnconfirmedError} if no majority of the copies has given the same answer by the deadline
    * @throws {RejectedRecordError} if the option `authors` rejects the key's latest record or tombstone
    * @throws {BusyError} if the nodes are still indexing the stream at the deadline
    * @throws {NotAllowedError} {@link StreamUnavailableError}
    */
   async get (key: TableData, options: GetOptions & { readonly proof: true }): Promise<ProvenRecord<T> | undefined>
-  async get (key: TableData, options?: GetOptions): Promise<StreamBlock<T> | undefined>
-  async get (key: TableData, options?: GetOptions): Promise<StreamBlock<T> | undefined> {
+  async get (key: TableData, options?: GetOptions): Promise<StreamRecord<T> | undefined>
+  async get (key: TableData, options?: GetOptions): Promise<StreamRecord<T> | undefined> {
     return await this.#inSpan(
       'get',
       () => this.#get(recordKey.needed.check(key, 'get: key'), TABLE_OPTIONS.get.of(options))
@@ -125,8 +125,8 @@ export class Table<T = unknown, In = InputOf<T>> {
     keys: readonly TableData[],
     options: GetOptions & { readonly proof: true }
   ): Promise<Array<ProvenRecord<T> | undefined>>
-  async getMany (keys: readonly TableData[], options?: GetOptions): Promise<Array<StreamBlock<T> | undefined>>
-  async getMany (keys: readonly TableData[], options?: GetOptions): Promise<Array<StreamBlock<T> | undefined>> {
+  async getMany (keys: readonly TableData[], options?: GetOptions): Promise<Array<StreamRecord<T> | undefined>>
+  async getMany (keys: readonly TableData[], options?: GetOptions): Promise<Array<StreamRecord<T> | undefined>> {
     const checked = TABLE_OPTIONS.getMany.of(options)
     const all = keysToGet.check(keys, 'getMany: keys')
 
@@ -155,9 +155,9 @@ export class Table<T = unknown, In = InputOf<T>> {
         } else if (change.type === 'reset') {
           keys.clear()
         } else if (change.type === 'put') {
-          keys.set(toHex(change.block.record().key!), change.key)
+          keys.set(toHex(change.record.parts().key!), change.key)
         } else {
-          keys.delete(toHex(change.block.record().key!))
+          keys.delete(toHex(change.record.parts().key!))
         }
       }
       return [...keys]
@@ -206,7 +206,7 @@ export class Table<T = unknown, In = InputOf<T>> {
    */
   async update (
     key: TableData,
-    change: (latest: StreamBlock<T> | undefined) => TableValue<In> | null | Promise<TableValue<In> | null>,
+    change: (latest: StreamRecord<T> | undefined) => TableValue<In> | null | Promise<TableValue<In> | null>,
     options?: UpdateOptions
   ): Promise<AppendResult> {
     const { id, headers, sign, authors, signal } = TABLE_OPTIONS.update.of(options)
@@ -244,7 +244,7 @@ export class Table<T = unknown, In = InputOf<T>> {
             }
           } catch (err) {
             // `change` may have failed only because it has seen the result of the first update with this id.
-            const unchanged = encode({ key: bytes, value: latest?.record().value ?? null })
+            const unchanged = encode({ key: bytes, value: latest?.parts().value ?? null })
             const first = id == null || signal?.aborted === true
               ? undefined
               : await findUpdate(part, turn, unchanged, identity)
@@ -332,7 +332,7 @@ export class Table<T = unknown, In = InputOf<T>> {
     limit.release()
   }
 
-  async #get (key: Uint8Array, options: CheckedGet): Promise<StreamBlock<T> | undefined> {
+  async #get (key: Uint8Array, options: CheckedGet): Promise<StreamRecord<T> | undefined> {
     const part = this.#placedPartOf(key)
     const reading = this.#queue.run(
       { partition: part.number, key, kind: 'read', bytes: key.length, signal: options.signal },
@@ -344,7 +344,7 @@ export class Table<T = unknown, In = InputOf<T>> {
     return await unlessAborted(reading, this.#context.calls.closing)
   }
 
-  async #find (part: Part, key: Uint8Array, options: CheckedGet): Promise<StreamBlock<T> | undefined> {
+  async #find (part: Part, key: Uint8Array, options: CheckedGet): Promise<StreamRecord<T> | undefined> {
     const { fresh, proof, authors, signal, trust = fresh ? this.#context.options.trust : 'node' } = options
     const { context } = part.stream
     const seeksPrevious = authors != null && part.stream.settings.compact == null
@@ -354,12 +354,12 @@ export class Table<T = unknown, In = InputOf<T>> {
     const [block, previous] = blocksOfPage(await context.calls.run(signal, async signal => await finder.find(signal)))
     // If a tombstone is all that is left of a key, the key is absent whether the tombstone's author is accepted or not.
     // That doesn't hold in a compacted stream, where a forged tombstone may have displaced the key's value.
-    const isAbsent = seeksPrevious && block?.record().value == null && previous == null
+    const isAbsent = seeksPrevious && block?.parts().value == null && previous == null
     if (block != null && authors != null && !isAbsent) {
       const check = part.stream.authors.checkFor({ authors, trust, selector })
       await context.calls.run(signal, async signal => await check.demand(block, signal))
     }
-    if (block?.record().value == null) {
+    if (block?.parts().value == null) {
       return undefined
     }
     const typed = block.withSchema<T>(this.#partitions.schema)
@@ -467,7 +467,7 @@ async function append (part: Part, turn: Turn, data: Uint8Array, options: Append
  */
 async function proveRecord (
   stream: { prove(blocks: ProveOptions): Promise<Proof> },
-  { height, token }: StreamBlock,
+  { height, token }: StreamRecord,
   signal: AbortSignal | undefined
 ): Promise<Proof> {
   return await stream.prove({ height, token, signal }).catch(async (err: unknown) => {

@@ -19,7 +19,7 @@ import {
 import { COMMIT_BYTES_MAX, commitBytesOf } from '../rules/limits.js'
 import { Delivery } from '../../groups/client/delivery.js'
 import { partitionOfRecord } from '../../../chain/records/partitioner.js'
-import { bytesFor } from '../../../client/write/block-data.js'
+import { bytesFor } from '../../../client/write/record-input.js'
 import { partsOf } from '../../../client/partitions/partitions.js'
 import { partitionNumber } from '../../../client/validators.js'
 import { absenceCondition, checkCondition, heightCondition } from '../../../client/write/write-options.js'
@@ -40,8 +40,8 @@ export interface TransactionAppendOptions extends SignOption {
   readonly partition?: number | undefined
   /**
    * Makes the transaction fail unless the key's latest record before the transaction has this height. A transaction
-   * with a condition must write all its records to one table with one partition. They must fit into one frame, and the
-   * transaction can't acknowledge any blocks.
+   * with a condition must write all its records to one table with one partition. They must fit into one batch, and the
+   * transaction can't acknowledge any records.
    */
   readonly ifHeight?: Height
   /** like `ifHeight`, but the key must have no value @default false */
@@ -85,12 +85,12 @@ export class Transaction {
   #hasEnded = false
 
   /**
-   * Adds a block to the transaction. `data` is copied, so the caller may reuse its memory. The blocks for one stream
+   * Adds a record to the transaction. `data` is copied, so the caller may reuse its memory. The records for one stream
    * are written in the order of the calls.
    *
-   * @throws {InvalidArgumentError} for invalid data, an internal stream, or more than 65,536 blocks or 64 conditions
-   * @throws {TooLargeError} if the block is too large for its stream, or if all blocks together have more than 4 MiB.
-   * One large block doesn't count towards that limit
+   * @throws {InvalidArgumentError} for invalid data, an internal stream, or more than 65,536 records or 64 conditions
+   * @throws {TooLargeError} if the record is too large for its stream, or if all records together have more than 4 MiB.
+   * One large record doesn't count towards that limit
    */
   append<S extends StreamHandle> (target: S, data: DataFor<S>, options?: TransactionAppendOptions): void {
     this.#checkOpen('append')
@@ -131,12 +131,12 @@ export class Transaction {
   }
 
   /**
-   * Acknowledges a group's block when this transaction commits. If several transactions acknowledge the same block, at
-   * most one of them commits. The others fail with a `LeaseLostError`, and write nothing.
+   * Acknowledges a group's record when this transaction commits. If several transactions acknowledge the same record,
+   * at most one of them commits. The others fail with a `LeaseLostError`, and write nothing.
    *
-   * @throws {InvalidArgumentError} if the block is already settled, or belongs to another group or partition than the
-   * transaction's other acknowledged blocks
-   * @throws {LeaseLostError} if another member may have the block
+   * @throws {InvalidArgumentError} if the record is already settled, or belongs to another group or partition than the
+   * transaction's other acknowledged records
+   * @throws {LeaseLostError} if another member may have the record
    */
   ack (delivery: Delivery): void {
     this.#checkOpen('ack')
@@ -147,18 +147,18 @@ export class Transaction {
       throw delivery.lossReason
     }
     if (delivery.isSettled) {
-      throw new InvalidArgumentError(`tx.ack: block ${delivery.block.height} is already settled`)
+      throw new InvalidArgumentError(`tx.ack: record ${delivery.record.height} is already settled`)
     }
     const [first = delivery] = this.#deliveries.keys()
     if (first.holder.groupStream !== delivery.holder.groupStream) {
       throw new InvalidArgumentError(
-        'tx.ack: all blocks of a transaction must be of one group, on one partition. Use one transaction for each, or consumeBatch without mixPartitions'
+        'tx.ack: all records of a transaction must be of one group, on one partition. Use one transaction for each, or consumeBatch without mixPartitions'
       )
     }
     if (this.#deliveries.size === TRANSACTION_ACKS_MAX) {
-      throw new InvalidArgumentError(`tx.ack: a transaction can acknowledge at most ${TRANSACTION_ACKS_MAX} blocks`)
+      throw new InvalidArgumentError(`tx.ack: a transaction can acknowledge at most ${TRANSACTION_ACKS_MAX} records`)
     }
-    this.#deliveries.set(delivery, { height: delivery.block.height, fence: delivery.fence, key: delivery.key >>> 0 })
+    this.#deliveries.set(delivery, { height: delivery.record.height, fence: delivery.fence, key: delivery.key >>> 0 })
   }
 
   /** Rejects all further calls. @internal */
@@ -204,7 +204,7 @@ export class Transaction {
   /** Returns why this transaction can't have conditions, as the end of a sentence; undefined if it can have them. */
   #obstacleToConditions (table: Partition): string | undefined {
     if (this.#deliveries.size > 0) {
-      return 'acknowledges blocks. To change a key exactly once for each block, call table.update(key, change, { id: block.token }) instead of the transaction'
+      return 'acknowledges records. To change a key exactly once for each record, call table.update(key, change, { id: record.token }) instead of the transaction'
     }
     if (this.#appended.some(({ stream }) => partitionCountOf(stream.first.settings) > 1)) {
       return 'writes to a stream with several. Keep the keys that change together in a table with one partition'

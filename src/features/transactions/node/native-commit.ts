@@ -162,7 +162,8 @@ async function commit (frames: readonly FrameToStage[], call: Call, options: Nat
   let release = (): void => {}
   try {
     if (acks != null) {
-      const late = (): Error => new BusyError('Another transaction is acknowledging one of the blocks', REPEAT_AFTER_MS)
+      const late = (): Error =>
+        new BusyError('Another transaction is acknowledging one of the records', REPEAT_AFTER_MS)
       const { reserved, signal } = coordinator
       for (let other = reserved.conflictOf(acks); other != null; other = reserved.conflictOf(acks)) {
         await withDeadline(clock, WAIT_MS, { signal, late }, async () => {
@@ -220,7 +221,7 @@ function checkStillOpen (
 function checkSize ({ targets, acks }: CommitRequest): void {
   const all = targets.flatMap(({ records }) => records)
   if (all.length + (acks?.blocks.length ?? 0) === 0) {
-    throw new InvalidArgumentError('A transaction must write a record, or acknowledge a block')
+    throw new InvalidArgumentError('A transaction must write or acknowledge a record')
   }
   const bytes = commitBytesOf(all.reduce((sum, { length }) => sum + length, 0), largestOf(all))
   if (bytes > COMMIT_BYTES_MAX) {
@@ -241,7 +242,7 @@ async function checkGroup (
   await options.access.check(peer, 'consume', { stream: group })
   const name = TRANSACTION_STREAMS[coordinatorOf(group)]!
   if (options.catalog.nameOf(coordinator.stream) !== name) {
-    throw new InvalidArgumentError(`The coordinator for the blocks of group ${group} is ${name}`)
+    throw new InvalidArgumentError(`The coordinator for the records of group ${group} is ${name}`)
   }
 }
 
@@ -259,11 +260,11 @@ async function framesOf (
     throw over
   }
   const largest = largestOf(records)
-  const { frameBytesMax, largeBytesMax, ...rules } = await coordinator.targets.admit(target)
-  const bytesMax = stagedFrameBytesMax(frameBytesMax)
-  const recordBytesMax = Math.max(largeBytesMax, bytesMax - FRAME_HEADER_BYTES - LARGE_BLOCK_EXTRA_BYTES)
-  if (largest > recordBytesMax) {
-    throw new TooLargeError(`A record of a transaction for ${name}`, largest, recordBytesMax)
+  const { batchBytesMax, largeBytesMax, ...rules } = await coordinator.targets.admit(target)
+  const bytesMax = stagedFrameBytesMax(batchBytesMax)
+  const allowedBytes = Math.max(largeBytesMax, bytesMax - FRAME_HEADER_BYTES - LARGE_BLOCK_EXTRA_BYTES)
+  if (largest > allowedBytes) {
+    throw new TooLargeError(`A record of a transaction for ${name}`, largest, allowedBytes)
   }
 
   const frames: Frame[] = []

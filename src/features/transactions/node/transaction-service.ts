@@ -16,7 +16,7 @@ import {
 } from '../../../base/errors.js'
 import { lruCache } from '../../../base/lru-cache.js'
 import { retry } from '../../../base/retry.js'
-import { frameBytesMax, kindOf, largeBytesMaxOf, recordRulesOf } from '../../../chain/index.js'
+import { batchBytesMax, kindOf, largeBytesMaxOf, recordRulesOf } from '../../../chain/index.js'
 import { KeyedLog } from '../../../cluster/keyed-log.js'
 import { Coordinators } from '../../../cluster/coordinators.js'
 import { TRANSACTION_STREAMS } from '../rules/coordinator-streams.js'
@@ -342,7 +342,7 @@ export class NodeTransactionService implements TransactionService {
     const { descriptor, descriptor: { settings } } = owner
 
     return {
-      frameBytesMax: frameBytesMax(descriptor),
+      batchBytesMax: batchBytesMax(descriptor),
       largeBytesMax: largeBytesMaxOf(settings),
       timestamp: owner.timeOfNextBlock(this.#options.clock.nowMicros()),
       ...recordRulesOf(settings)

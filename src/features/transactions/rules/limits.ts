@@ -29,8 +29,8 @@ export const ID_BYTES_MAX = 255
 export const TIMEOUT_MS_MAX = 24 * 3_600_000
 
 /** Returns the size of the largest frame that can be staged for a target that accepts frames of this size. */
-export function stagedFrameBytesMax (frameBytesMax: number): number {
-  return Math.floor(frameBytesMax / 8) * 8 - SEQUENCE_BYTES
+export function stagedFrameBytesMax (batchBytesMax: number): number {
+  return Math.floor(batchBytesMax / 8) * 8 - SEQUENCE_BYTES
 }
 
 /**

@@ -8,11 +8,11 @@ import { writeSealPages } from '../../../../src/features/archive/store/seal-page
 import { systemClock } from '../../../../src/base/clock.js'
 import {
   ArchiveDamagedError,
-  BlockNotFoundError,
+  RecordNotFoundError,
   BrokenChainError,
   ErasedError,
   InvalidArgumentError,
-  LostBlocksError,
+  LostRecordsError,
   RecoveryNotAcceptedError
 } from '../../../../src/base/errors.js'
 import {
@@ -114,13 +114,13 @@ describe('an archive without a cluster', () => {
     expect((await stream.fetch(tokenAt(70))).token).to.equal(tokenAt(70))
     const { timestamp, height } = signed.frames[7]!
     expect([await stream.heightAt(timestamp), await stream.heightAt(timestamp + 999)]).to.deep.equal([height, 126])
-    await expectFailure(stream.fetch(`${signed.stream}.${signed.stream}`), BlockNotFoundError)
+    await expectFailure(stream.fetch(`${signed.stream}.${signed.stream}`), RecordNotFoundError)
   })
 
   it('proves blocks with few seals, and verifies everything', async () => {
     const stream = await open()
     const proof = await stream.prove({ height: 107, count: 2 })
-    const { blocks } = await verifyProof(proof, verifySignature, { stream: signed.stream })
+    const { records: blocks } = await verifyProof(proof, verifySignature, { stream: signed.stream })
 
     expect(blocks.map(({ data }) => toText(data))).to.deep.equal(['107', '108'])
     expect(proof.seals).to.have.length(2)
@@ -131,7 +131,7 @@ describe('an archive without a cluster', () => {
       blocks: { data: 120, seal: 6, producers: 0 },
       token: tokenAt(124)
     })
-    await expectFailure(stream.prove({ height: 126 }), BlockNotFoundError)
+    await expectFailure(stream.prove({ height: 126 }), RecordNotFoundError)
   })
 
   it('finds a stream by its name or by a token, and names what it lacks', async () => {
@@ -264,7 +264,7 @@ describe('an archive without a cluster', () => {
     const stream = await open()
     expect(await heights(stream, { from: 24, limit: 2 })).to.deep.equal([24, 26])
     await expectFailure(stream.fetch(tokenAt(25)), ErasedError)
-    expect((await verifyProof(await stream.prove(tokenAt(24)), verifySignature)).blocks).to.have.length(1)
+    expect((await verifyProof(await stream.prove(tokenAt(24)), verifySignature)).records).to.have.length(1)
   })
 
   it('skips blocks whose erasure a majority of their shards has signed, and no others', async () => {
@@ -308,7 +308,7 @@ describe('an archive without a cluster', () => {
     await writePages(forged.seals)
     await upload(store, forged, 0)
 
-    await expectFailure(open(), ArchiveDamagedError, 'is not a shard')
+    await expectFailure(open(), ArchiveDamagedError, 'is not a copy')
   })
 
   it('continues after a recovery, and not in the history that this has cut off', async () => {
@@ -332,7 +332,7 @@ describe('an archive without a cluster', () => {
 
     expect(await heights(stream, { from: 145 })).to.deep.equal([145, 146, resumeAt])
     expect(await heights(stream, { from: 147 })).to.deep.equal([resumeAt])
-    await expectFailure(heights(stream, { from: 1_000 }), LostBlocksError)
+    await expectFailure(heights(stream, { from: 1_000 }), LostRecordsError)
     await verifyProof(await stream.prove({ height: 126 }), verifySignature)
     await expectFailure(verifyProof(await stream.prove({ height: 146 }), verifySignature), RecoveryNotAcceptedError)
     expect(await stream.verify()).to.include({ segments: 8 }).and.have.property('recoveries').with.length(1)

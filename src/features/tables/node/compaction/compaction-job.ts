@@ -44,7 +44,7 @@ export async function entryAt (
   signal: AbortSignal
 ): Promise<CompanionEntry | undefined> {
   for await (const batch of companion.frames({ from: height, until: height + 1, fresh: true, signal })) {
-    const [block] = batch.blocks()
+    const [block] = batch.records()
     if (block?.sequence === 0) {
       const entry = { height, hash: Uint8Array.from(block.hash), ...decodeCompanionBlock(block.data, height) }
       // A plan only counts if it begins a segment, because trims of the companion only spare the plans that begin a

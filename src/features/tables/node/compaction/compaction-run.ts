@@ -314,7 +314,7 @@ export class CompactionRun {
         `${peerId}: ${err instanceof CompactionError ? err.reason : err.message}`
       )
       const Failure = failures.some(({ err }) => err instanceof CompactionError) ? CompactionError : BusyError
-      throw new Failure(`no majority of the shards has voted for the compaction (${reasons.join('; ')})`)
+      throw new Failure(`no majority of the copies has voted for the compaction (${reasons.join('; ')})`)
     }
 
     return found.flat()

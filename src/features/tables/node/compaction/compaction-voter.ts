@@ -93,7 +93,7 @@ export class CompactionVoter {
     const { shards, clock } = this.#options
     const { stream, planHeight, manifestHeight } = request
     if (shards.tail(stream) == null) {
-      throw new BusyError(`This node has no shard of the open segment of stream ${stream}`)
+      throw new BusyError(`This node has no copy of the open segment of stream ${stream}`)
     }
     const known = this.#checks.get(stream)
     const check = known?.planHeight === planHeight && known.manifestHeight === manifestHeight

@@ -413,7 +413,7 @@ export class Compactor extends Job {
       const source = await this.#options.client.openPartition(owner.stream, { signal })
       if (from < until) {
         for await (const batch of source.frames({ from, until, limit: 1, fresh: true, signal })) {
-          const [block] = batch.blocks()
+          const [block] = batch.records()
           progress.first ??= block && { height: block.height, timestamp: block.timestamp }
           progress.cleanTo = progress.first?.height ?? batch.to
         }

@@ -44,7 +44,7 @@ export function companionSettings ({ name, replication, segmentBytes, compressio
     // The companion gets smaller segments, because its open segment is mostly empty, but reserves all of its disk
     // space.
     segmentBytes: Math.max(FIRST_SEGMENT_BYTES, Math.floor(segmentBytes / 4)),
-    frameBytesMax: FRAME_BYTES_MAX,
+    batchBytesMax: FRAME_BYTES_MAX,
     durability: 'sync',
     ...compression == null ? {} : { compression },
     erasable: true,

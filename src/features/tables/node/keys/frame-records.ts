@@ -111,7 +111,7 @@ export class FrameRecords {
     if (
       frame.height !== height || frame.end <= heights.at(-1)! || (verified == null && !verifyFrameWithHashes(frame))
     ) {
-      throw new CorruptSegmentError(`segment ${segment}`, `the frame at height ${height} is damaged`, 0)
+      throw new CorruptSegmentError(`segment ${segment}`, `the batch at height ${height} is damaged`, 0)
     }
     if (frame.kind !== BlockKind.data) {
       return []

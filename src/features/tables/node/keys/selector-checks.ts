@@ -52,7 +52,7 @@ export class SelectorChecks {
     checkTermCount(ifNone.flatMap(({ selector }) => selector))
     const stray = ifNone.find(({ index }) => index >= frame.count)
     if (stray != null) {
-      throw new InvalidArgumentError(`ifNone names record ${stray.index}, but the frame's last is ${frame.count - 1}`)
+      throw new InvalidArgumentError(`ifNone names record ${stray.index}, but the batch's last is ${frame.count - 1}`)
     }
     this.#options = options
     this.#payer = payer

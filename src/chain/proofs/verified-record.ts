@@ -1,12 +1,14 @@
 import { appendableRecordOf, jsonOfValue, textOfHeaders, textOfKey, textOfPart } from '../records/block-text.js'
+import { recordJsonOf } from '../records/record-json.js'
 import { authorOf } from '../records/record-signature.js'
 import type { Height, Timestamp } from '../numbers.js'
 import type { ChainedBlock } from './proof-blocks.js'
-import type { StreamRecord } from '../records/records.js'
+import type { RecordJson } from '../records/record-json.js'
+import type { RecordParts } from '../records/records.js'
 import type { StreamId } from '../ids.js'
 
-/** A block of a verified proof. It is read like the block of a stream. `data` aliases the proof's memory. */
-export class ProvenBlock implements ChainedBlock {
+/** A record of a verified proof. It is read like a record from a stream. `data` aliases the proof's memory. */
+export class VerifiedRecord implements ChainedBlock {
   /** `<segment>.<hash>` */
   readonly token: string
   readonly height: Height
@@ -34,7 +36,7 @@ export class ProvenBlock implements ChainedBlock {
     return this.#isRecord ? authorOf(this.data, this.#partition) : undefined
   }
 
-  /** when the block was written, by the master's clock */
+  /** when the record was written, by the master's clock */
   get date (): Date {
     return new Date(this.timestamp / 1000)
   }
@@ -56,20 +58,25 @@ export class ProvenBlock implements ChainedBlock {
 
   /** Returns the record's key as text, if it has a key. @throws {InvalidArgumentError} if the key isn't UTF-8 */
   key (): string | undefined {
-    return textOfKey(this.#isRecord ? this.record() : undefined, this.height)
+    return textOfKey(this.#isRecord ? this.parts() : undefined, this.height)
   }
 
   /** Returns the last value of each of the record's headers as text, by the header's name. */
   headers (): Record<string, string | undefined> {
-    return textOfHeaders(this.#isRecord ? this.record() : undefined)
+    return textOfHeaders(this.#isRecord ? this.parts() : undefined)
   }
 
   /** Returns the record's key, headers and value as bytes. @throws {MalformedRecordError} in a stream of bytes */
-  record (): StreamRecord {
+  parts (): RecordParts {
     return appendableRecordOf(this.data)
   }
 
+  /** Returns the form that `JSON.stringify` shows, with the author if the record has a valid signature. */
+  toJSON (): RecordJson {
+    return recordJsonOf(this, this.#isRecord ? this.parts() : { headers: [], value: this.data })
+  }
+
   #value (): Uint8Array | undefined {
-    return this.#isRecord ? this.record().value : this.data
+    return this.#isRecord ? this.parts().value : this.data
   }
 }

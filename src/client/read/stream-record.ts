@@ -14,8 +14,8 @@ import {
   textOfKey,
   textOfPart
 } from '../../chain/records/block-text.js'
+import { recordFieldsOf, recordJsonOf, recordLineOf } from '../../chain/records/record-json.js'
 import { applySchema } from '../schema.js'
-import { contentOf } from './block-content.js'
 import { BlockGenerator } from './block-generator.js'
 import type {
   Block,
@@ -29,13 +29,14 @@ import type {
   Settings,
   Shard,
   StreamId,
-  StreamRecord,
+  RecordParts,
   Timestamp
 } from '../../chain/index.js'
+import type { RecordJson, RecordOrigin } from '../../chain/records/record-json.js'
 import type { Schema } from '../schema.js'
 
-/** A block as a plain object that owns its memory: it can be kept, spread, and posted to a worker thread. */
-export interface PlainBlock {
+/** A record as a plain object that owns its memory: it can be kept, spread, and posted to a worker thread. */
+export interface PlainRecord {
   readonly token: string
   readonly height: Height
   /** microseconds since 1970, by the master's clock */
@@ -46,24 +47,24 @@ export interface PlainBlock {
   readonly data: Uint8Array
 }
 
-/** The form in which `JSON.stringify` writes a block. Bytes are text if they are UTF-8, and otherwise base64. */
-export type BlockJson = Omit<PlainBlock, 'value' | 'data'> & Readonly<Record<string, unknown>>
-
 /**
- * A verified block. `data`, `hash`, `prevHash` and `producer` alias the memory of the frame that they arrived in, so
- * don't modify them. That memory stays allocated as long as the block is referenced, so use `toObject` for a block that
- * you keep for a long time or post to another thread. Hashes and the token are computed on first use.
+ * A verified record. `data`, `hash`, `prevHash` and `producer` alias the memory of the batch that they arrived in, so
+ * don't modify them. That memory stays allocated as long as the record is referenced, so use `toObject` for a record
+ * that you keep for a long time or post to another thread. Hashes and the token are computed on first use.
  *
- * `V` is the type that `json()` returns. It includes null wherever the block may be a tombstone.
+ * `V` is the type that `json()` returns. It includes null wherever the record may be a tombstone.
  */
-export class StreamBlock<V = unknown> extends FrameBlock {
+export class StreamRecord<V = unknown> extends FrameBlock {
   readonly segment: SegmentId
-  /** true if the block's data was erased. `data` is then empty */
+  /** true if the record's data was erased. `data` is then empty */
   readonly isErased: boolean
   readonly #descriptorBytes: Uint8Array | undefined
   #schema: Schema | undefined
 
-  /** @param descriptorBytes - the segment's descriptor, which tells whether the stream contains records */
+  /**
+   * @param descriptorBytes - the segment's descriptor, which tells whether the stream contains records
+   * @internal
+   */
   constructor (segment: SegmentId, cursor: BlockPlace, descriptorBytes: Uint8Array | undefined) {
     super(cursor)
     this.segment = segment
@@ -76,39 +77,39 @@ export class StreamBlock<V = unknown> extends FrameBlock {
     block: Block & { readonly segment: SegmentId, readonly codec?: Codec | undefined },
     descriptorBytes: Uint8Array | undefined,
     segment = block.segment
-  ): StreamBlock {
+  ): StreamRecord {
     const { height, sequence, data } = block
     const place = { height, sequence, data, index: 0, isErased: false, frame: new SingleBlock(block, block.codec) }
 
-    return new StreamBlock(segment, place, descriptorBytes)
+    return new StreamRecord(segment, place, descriptorBytes)
   }
 
   /** Returns a copy that doesn't keep the memory of other blocks allocated. @internal */
-  detached (): StreamBlock<V> {
+  detached (): StreamRecord<V> {
     const { segment, kind, height, timestamp, sequence } = this
     const [data, producer, prevHash, hash] = [this.data, this.producer, this.prevHash, this.hash].map(bytes =>
       new Uint8Array(bytes)
     ) as [Uint8Array, Uint8Array, Uint8Array, Uint8Array]
 
-    return StreamBlock.of(
+    return StreamRecord.of(
       { segment, kind, height, timestamp, sequence, data, producer, prevHash, hash },
       this.#descriptorBytes
     ).withSchema(this.#schema)
   }
 
   /** Sets the schema that `json` applies, and returns this block. @internal */
-  withSchema<W> (schema: Schema | undefined): StreamBlock<W> {
+  withSchema<W> (schema: Schema | undefined): StreamRecord<W> {
     this.#schema = schema
 
-    return this as StreamBlock as StreamBlock<W>
+    return this as StreamRecord as StreamRecord<W>
   }
 
-  /** when the block was written, by the master's clock */
+  /** when the record was written, by the master's clock */
   get date (): Date {
     return new Date(this.timestamp / 1000)
   }
 
-  /** the block's token, computed on first use */
+  /** the record's token, computed on first use */
   get token (): string {
     return `${this.segment}.${hashToId(this.hash)}`
   }
@@ -126,7 +127,7 @@ export class StreamBlock<V = unknown> extends FrameBlock {
       : undefined
   }
 
-  /** the partition that the block is in; 0 in a stream with one partition */
+  /** the partition that the record is in; 0 in a stream with one partition */
   get partition (): number {
     return settingsOf(this.#descriptorBytes)?.partition ?? 0
   }
@@ -174,12 +175,12 @@ export class StreamBlock<V = unknown> extends FrameBlock {
   }
 
   /**
-   * Returns the record's key as text; undefined if the block has no key.
+   * Returns the record's key as text; undefined if the record has no key.
    *
    * @throws {InvalidArgumentError} if the key isn't UTF-8. `record()` returns its bytes
    */
   key (): string | undefined {
-    return textOfKey(isOfRecords(this.#descriptorBytes) ? this.record() : undefined, this.height)
+    return textOfKey(isOfRecords(this.#descriptorBytes) ? this.parts() : undefined, this.height)
   }
 
   /**
@@ -187,38 +188,53 @@ export class StreamBlock<V = unknown> extends FrameBlock {
    * value is empty, and bytes that aren't UTF-8 become U+FFFD. `record()` returns the exact headers.
    */
   headers (): Record<string, string | undefined> {
-    return textOfHeaders(isOfRecords(this.#descriptorBytes) ? this.record() : undefined)
+    return textOfHeaders(isOfRecords(this.#descriptorBytes) ? this.parts() : undefined)
   }
 
   /**
-   * Decodes the key, headers and value of a block in a stream of records. They share memory with `data`.
+   * Decodes the key, headers and value of a record in a stream of records. They share memory with `data`.
    *
    * @throws {MalformedRecordError} in a stream of bytes
    */
-  record (): StreamRecord {
+  parts (): RecordParts {
     return appendableRecordOf(this.data)
   }
 
   /**
-   * Returns a plain copy. Spreading a block or posting it to a worker loses its token and time, and a worker would get
-   * the whole message that the block arrived in.
+   * Returns a plain copy. Spreading a record or posting it to a worker loses its token and time, and a worker would get
+   * the whole message that the record arrived in.
    */
-  toObject (): PlainBlock {
+  toObject (): PlainRecord {
     const data = Uint8Array.from(this.data)
     const value = !this.isErased && isOfRecords(this.#descriptorBytes) ? valueOfRecord(data) : data
 
     return { token: this.token, height: this.height, timestamp: this.timestamp, value, data }
   }
 
-  /** Returns the token, height, timestamp and content, as `JSON.stringify` and `console.log` show them. */
-  toJSON (): BlockJson {
-    const { token, height, timestamp, isErased } = this
-    const content = isErased ? { isErased } : contentOf(this.data, isOfRecords(this.#descriptorBytes))
-
-    return { token, ...this.partitions > 1 ? { partition: this.partition } : {}, height, timestamp, ...content }
+  /** Returns the form that `JSON.stringify` and `console.log` show. It leaves out `author`, which is slow to verify. */
+  toJSON (): RecordJson {
+    return this.isErased
+      ? { ...recordFieldsOf(this.#origin(), { headers: [] }), erased: true }
+      : recordJsonOf(this.#origin(), this.#anyParts())
   }
 
-  [Symbol.for('nodejs.util.inspect.custom')] (): BlockJson {
+  /** Returns the record as the command line prints it: a line of JSON, with its author and further fields. @internal */
+  toLine (more: object = {}): string {
+    return `${recordLineOf({ ...this.#origin(), author: this.author }, this.#anyParts(), more)}\n`
+  }
+
+  #origin (): RecordOrigin {
+    const { height, token, timestamp } = this
+
+    return { partition: this.partitions > 1 ? this.partition : undefined, height, token, timestamp }
+  }
+
+  /** In a stream of bytes, the data is the value. */
+  #anyParts (): RecordParts {
+    return isOfRecords(this.#descriptorBytes) ? this.parts() : { headers: [], value: this.data }
+  }
+
+  [Symbol.for('nodejs.util.inspect.custom')] (): RecordJson {
     return this.toJSON()
   }
 
@@ -281,32 +297,35 @@ function isOfRecords (descriptorBytes: Uint8Array | undefined): boolean {
   return settingsOf(descriptorBytes)?.content === 'records'
 }
 
-/** Verified frames of one segment, and the range of heights in them that the reader has requested. */
+/** Verified batches of one segment, and the range of heights in them that the reader has requested. */
 export class VerifiedBatch<V = unknown> {
   readonly segment: SegmentId
   /** the segment's number in the stream */
   readonly number: number
   /** the segment's descriptor, as it was committed */
   readonly descriptorBytes?: Uint8Array
-  /** the segment's shards, as listed in its descriptor */
+  /** the segment's shards, as listed in its descriptor @internal */
   readonly shards: readonly Shard[]
+  /** @internal */
   readonly frames: readonly Frame[]
   /** the requested heights: `[from, to)` */
   readonly from: Height
   readonly to: Height
   /** the height below which the segment is committed, as the sending node has reported it */
   readonly commitEnd: Height
-  /** peer id of the node that sent the frames */
+  /** peer id of the node that sent the batches */
   readonly node: string
   /**
-   * number of shards that vouch for the frames, at least a majority; 0 if the client has trusted the sending node alone
+   * number of copies that vouch for the batches, at least a majority; 0 if the client has trusted the sending node
+   * alone
    */
   readonly confirmedBy: number
-  /** whether the batch counts and yields blocks whose data was erased @default false */
+  /** whether the batch counts and yields records whose data was erased @default false */
   readonly withErased?: boolean
   /** the schema of a typed stream @internal */
   readonly schema?: Schema | undefined
 
+  /** @internal */
   constructor (
     fields: Pick<
       VerifiedBatch,
@@ -357,7 +376,7 @@ export class VerifiedBatch<V = unknown> {
     return new VerifiedBatch({ ...this, frames, from, to })
   }
 
-  /** Returns the part of the batch with its first `count` data blocks. */
+  /** Returns the part of the batch with its first `count` records. */
   first (count: number): VerifiedBatch<V> {
     let left = count
     for (const [index, frame] of this.frames.entries()) {
@@ -372,12 +391,12 @@ export class VerifiedBatch<V = unknown> {
     return this
   }
 
-  /** the partition that the frames are in; 0 in a stream with one partition */
+  /** the partition that the batches are in; 0 in a stream with one partition */
   get partition (): number {
     return settingsOf(this.descriptorBytes)?.partition ?? 0
   }
 
-  /** the number of data blocks in the requested range. Erased blocks only count if `withErased` is set */
+  /** the number of records in the requested range. Erased records only count if `withErased` is set */
   get count (): number {
     let count = 0
     for (const frame of this.frames) {
@@ -387,9 +406,9 @@ export class VerifiedBatch<V = unknown> {
     return count
   }
 
-  /** Yields the data blocks of the requested range in order. Skips erased blocks, unless `withErased` is set. */
-  blocks (): BatchBlocks<V> {
-    return new BatchBlocks(this)
+  /** Yields the records of the requested range in order. Skips erased records, unless `withErased` is set. */
+  records (): BatchRecords<V> {
+    return new BatchRecords(this)
   }
 }
 
@@ -397,7 +416,7 @@ export class VerifiedBatch<V = unknown> {
  * Iterates over the data blocks of a batch. It is a class with ordinary fields for speed: a generator takes twice as
  * long, and so do `#private` fields.
  */
-export class BatchBlocks<V = unknown> implements IterableIterator<StreamBlock<V>, undefined> {
+export class BatchRecords<V = unknown> implements IterableIterator<StreamRecord<V>, undefined> {
   private readonly batch: VerifiedBatch
   private nextFrame = 0
   private cursor: BlockCursor | undefined
@@ -415,14 +434,14 @@ export class BatchBlocks<V = unknown> implements IterableIterator<StreamBlock<V>
     return this.nextFrame === 0 ? this.batch.from : this.batch.to
   }
 
-  next (): IteratorResult<StreamBlock<V>, undefined> {
+  next (): IteratorResult<StreamRecord<V>, undefined> {
     const { segment, descriptorBytes, from, to, withErased } = this.batch
     while (this.cursor != null || this.enterFrame()) {
       const cursor = this.cursor!
       if (!cursor.next() || cursor.height >= to) {
         this.cursor = undefined
       } else if (cursor.height >= from && (withErased === true || !cursor.isErased)) {
-        return { done: false, value: new StreamBlock(segment, cursor, descriptorBytes).withSchema(this.batch.schema) }
+        return { done: false, value: new StreamRecord(segment, cursor, descriptorBytes).withSchema(this.batch.schema) }
       }
     }
 
@@ -478,9 +497,9 @@ export function endOfCount (frame: Frame, from: Height, count: number, withErase
   return to
 }
 
-/** Turns verified batches into data blocks, as a pipe stage. */
+/** Turns verified batches into records, as a pipe stage. @internal */
 export function toBlocks<V> (
-  source: AsyncIterable<{ blocks(): Iterator<StreamBlock<V>, undefined> }>
-): AsyncGenerator<StreamBlock<V>, void, undefined> {
+  source: AsyncIterable<{ records(): Iterator<StreamRecord<V>, undefined> }>
+): AsyncGenerator<StreamRecord<V>, void, undefined> {
   return new BlockGenerator(source[Symbol.asyncIterator]())
 }

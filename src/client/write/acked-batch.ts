@@ -3,65 +3,68 @@ import { BrokenChainError, InvariantError } from '../../base/errors.js'
 import type { Frame, Height, Receipt, SegmentId, Sequence, Timestamp } from '../../chain/index.js'
 import type { AppendAck } from '../../protocols/append/service.js'
 
-/** The position of an appended block. */
+/** The position of an appended record. */
 export interface AppendResult {
   readonly token: string
   readonly height: Height
   /** microseconds since 1970, by the master's clock */
   readonly timestamp: Timestamp
   /**
-   * true if only the master has acknowledged the block. The block can't be read until it is committed, and is lost if
+   * true if only the master has acknowledged the record. The record can't be read until it is committed, and is lost if
    * the master fails before that
    */
   readonly provisional: boolean
   /** only for a record with an id: true if nothing was written, and the position is that of an earlier append */
   readonly repeated?: boolean
-  /** with `proof`: the shards' signatures, verified for this block. `Stream.prove` creates a proof from the result */
+  /** with `proof`: the copies' signatures, verified for this record. `Stream.prove` creates a proof from the result */
   readonly receipt?: Receipt
 }
 
-/** The position of a block that was appended to a stream. */
+/** The position of a record that was appended to a stream. */
 export interface StreamAppendResult extends AppendResult {
   readonly partition: number
 }
 
 /**
- * The result of appending a list. Its `token` and `height` are those of the first block, and the other blocks have the
- * following heights.
+ * The result of appending a list. Its `token` and `height` are those of the first record, and the other records have
+ * the following heights.
  */
 export interface ListAppendResult extends StreamAppendResult {
-  /** the token of each block. If `repeated` is true, it only has the token of the first record */
+  /** the token of each record. If `repeated` is true, it only has the token of the first record */
   readonly tokens: readonly string[]
 }
 
 /**
- * Consecutive acknowledged blocks, as passed to `onAck`: usually a frame. Blocks that an earlier writer of the same
+ * Consecutive acknowledged records, as passed to `onAck`: usually a batch. Records that an earlier writer of the same
  * name had already written are returned with their original positions. Tokens are computed on demand.
  */
-export class AckedFrame {
+export class AckedBatch {
   readonly segment: SegmentId
-  /** height of the first block */
+  /** height of the first record */
   readonly height: Height
   readonly timestamp: Timestamp
-  /** number of blocks */
+  /** number of records */
   readonly count: number
   readonly provisional: boolean
-  /** with `proof`: the verified receipt, which belongs to this segment and covers the whole frame */
+  /** with `proof`: the verified receipt, which belongs to this segment and covers the whole batch */
   readonly receipt: Receipt | undefined
   /** true if the master has reported that an earlier request wrote the blocks @internal */
   readonly isRepeat: boolean
   readonly #frame: Frame
 
   /**
-   * Takes ownership of the frame that was sent, and writes the acknowledged position into it.
+   * Takes ownership of the batch that was sent, and writes the acknowledged position into it.
    *
-   * @throws {BrokenChainError} if the acknowledged hash doesn't match the blocks that were sent
+   * @throws {BrokenChainError} if the acknowledged hash doesn't match the records that were sent
    */
   constructor (sent: Frame, ack: Omit<AppendAck, 'count' | 'more'>, provisional: boolean, node: string) {
     const frame = ack.stored == null ? sent : withStoredSalts(sent, ack.stored)
     fillFrame(frame, ack)
     if (!bytesEqual(frame.lastHash, ack.lastHash)) {
-      throw new BrokenChainError(`${node} acknowledged a hash that doesn't match the blocks that were sent`, ack.height)
+      throw new BrokenChainError(
+        `${node} acknowledged a hash that doesn't match the records that were sent`,
+        ack.height
+      )
     }
 
     this.segment = ack.segment
@@ -74,12 +77,12 @@ export class AckedFrame {
     this.#frame = frame
   }
 
-  /** the producer's sequence of the last block */
+  /** the producer's sequence of the last record */
   get lastSequence (): Sequence {
     return this.#frame.lastSequence
   }
 
-  /** Returns the producer's sequence of each block. */
+  /** Returns the producer's sequence of each record. */
   sequences (): Sequence[] {
     const sequences: Sequence[] = []
     for (const cursor = this.#frame.cursor(); cursor.next();) {
@@ -89,7 +92,7 @@ export class AckedFrame {
     return sequences
   }
 
-  /** hash of block `index`; aliases the frame's hashes */
+  /** hash of record `index`; aliases the batch's hashes */
   hash (index: number): Uint8Array {
     return this.#frame.hashOf(index)
   }
@@ -112,7 +115,7 @@ export class AckedFrame {
 }
 
 /** Returns the position of block `index` of a frame that was acknowledged in several parts. */
-export function resultIn (parts: readonly AckedFrame[], index: number): AppendResult {
+export function resultIn (parts: readonly AckedBatch[], index: number): AppendResult {
   let first = 0
   for (const part of parts) {
     if (index < first + part.count) {
@@ -121,5 +124,5 @@ export function resultIn (parts: readonly AckedFrame[], index: number): AppendRe
     first += part.count
   }
 
-  throw new InvariantError(`block ${index} of a frame of ${first}`)
+  throw new InvariantError(`record ${index} of a batch of ${first}`)
 }

@@ -6,11 +6,11 @@ import { ValueEncoder } from '../../chain/records/value-encoder.js'
 import type { Content } from '../../chain/index.js'
 
 /**
- * A block's data: the bytes of any view or buffer, as they are in memory, or text, as UTF-8. Other values are rejected,
- * and so is text that UTF-8 can't represent. In a stream of records, bytes and text become the value of a record that
- * has no key and no headers.
+ * A record's data: the bytes of any view or buffer, as they are in memory, or text, as UTF-8. Other values are
+ * rejected, and so is text that UTF-8 can't represent. In a stream of records, bytes and text become the value of a
+ * record that has no key and no headers.
  */
-export type BlockData = string | ArrayBufferView | ArrayBufferLike | RecordData
+export type RecordInput = string | ArrayBufferView | ArrayBufferLike | RecordData
 
 type Bytes = string | ArrayBufferView | ArrayBufferLike
 
@@ -35,7 +35,7 @@ export type HeaderData = readonly [name: string, value: Bytes | null] | {
 }
 
 /**
- * Encodes a value as JSON text, for a block's data or a record's key or value: `append(json({ id: 7 }))`.
+ * Encodes a value as JSON text, for a record's data or a record's key or value: `append(json({ id: 7 }))`.
  * `block.json()` decodes it.
  *
  * @throws {InvalidArgumentError} if JSON can't represent it: undefined, a function, a bigint or an object that contains
@@ -65,12 +65,12 @@ class StoredData {
  *
  * @internal
  */
-export function asStored (bytes: Uint8Array): BlockData {
-  return new StoredData(bytes) as BlockData
+export function asStored (bytes: Uint8Array): RecordInput {
+  return new StoredData(bytes) as RecordInput
 }
 
 /** Converts data to the bytes that the stream's content type requires. */
-export type ToBytes = (data: BlockData) => Uint8Array
+export type ToBytes = (data: RecordInput) => Uint8Array
 
 export function bytesFor (content: Content | undefined): ToBytes {
   return content === 'records' ? recordBytesOf : bytesOf
@@ -103,7 +103,7 @@ function checkedValue (data: Bytes): Uint8Array | string {
  *
  * @throws {InvalidArgumentError} if the data can't be written
  */
-export function bytesOf (data: BlockData): Uint8Array {
+export function bytesOf (data: RecordInput): Uint8Array {
   return data instanceof Uint8Array && data.length > 0 ? data : otherBytes(data)
 }
 
@@ -167,7 +167,7 @@ export function isValueData (data: unknown): data is Bytes {
  *
  * @throws {InvalidArgumentError} {@link MalformedRecordError}
  */
-function recordBytesOf (data: BlockData): Uint8Array {
+function recordBytesOf (data: RecordInput): Uint8Array {
   if (data instanceof StoredData) {
     checkRecord(data.bytes)
     return data.bytes

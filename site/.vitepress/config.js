@@ -4,7 +4,8 @@ import { posix } from 'node:path'
 
 const pages = new URL('../pages/', import.meta.url)
 /** the pages that a search finds: those for users and operators */
-const SEARCHED = /^(?:index|docs\/(?:learn\/|reference\/|operations\/)?(?!architecture)[a-z-]+(?<!-json))\.md$/
+const SEARCHED =
+  /^(?:index|docs\/(?:learn\/|reference\/|operations\/|internals\/(?=invariants|limits))?(?!architecture)[a-z-]+(?<!-json))\.md$/
 
 /**
  * Returns the form in which a word is indexed and searched, so that "erase", "erased" and "erasure" find each other.
@@ -19,7 +20,7 @@ function processTerm (word) {
 
 /** Returns the weight of a section. The specifications and the generated pages name everything, but explain little. */
 function boostDocument (link) {
-  return /\/(?:protocol|formats|commands|options|feature-pairs)\.html/.test(link) ? 0.4 : 1
+  return /\/(?:internals\/|(?:protocol|formats|commands|options|feature-pairs)\.html)/.test(link) ? 0.4 : 1
 }
 
 /** Returns a heading's anchor as GitHub makes it. The links of the pages assume these anchors. */

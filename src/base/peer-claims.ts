@@ -1,6 +1,6 @@
 /**
  * Limits how far one peer can raise a number that never decreases, such as an epoch, a round or a time. Otherwise a
- * node could report the highest possible number, and leave none for others. `docs/operations/security.md` lists the
+ * node could report the highest possible number, and leave none for others. `docs/internals/defenses.md` lists the
  * limits.
  */
 

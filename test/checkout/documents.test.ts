@@ -63,3 +63,12 @@ describe('docs/', () => {
     })
   }
 })
+
+describe('docs/known-issues.md', () => {
+  it('names the promise that each issue weakens', () => {
+    const issues = readFileSync(join(ROOT, 'docs/known-issues.md'), 'utf8').split(/^## /m).slice(1)
+    const namesPromise = /^.*\n\nThis weakens the promise \[[\w ]+\]\(guarantees\.md#[a-z-]+\)\./
+
+    expect(issues.filter(issue => !namesPromise.test(issue))).to.deep.equal([])
+  })
+})

@@ -17,7 +17,7 @@ function cellsUnder (heading: string, markdown: string): string[][] {
 
 describe('the table of the worst case by role', () => {
   it('names a test that exists in each of its cells', () => {
-    const rows = cellsUnder('Worst case by role', readFileSync(join(root, 'docs/operations/security.md'), 'utf8'))
+    const rows = cellsUnder('Worst case by role', readFileSync(join(root, 'docs/internals/defenses.md'), 'utf8'))
     const missing = rows.flat().filter(cell => {
       const tests = [...cell.matchAll(TEST)]
       return tests.length === 0 ||

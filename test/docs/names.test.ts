@@ -51,6 +51,7 @@ describe('the names in the documents', () => {
     '*README.md',
     'CHANGELOG.md',
     'docs/guarantees.md',
+    'docs/internals/invariants.md',
     'docs/learn',
     'docs/operations',
     'docs/reference',
@@ -100,9 +101,9 @@ describe('the names in the documents', () => {
   })
 })
 
-describe('docs/guarantees.md', () => {
+describe('docs/internals/invariants.md', () => {
   it('names a test in each row of a table that has a column for them', () => {
-    const tables = read('docs/guarantees.md').split('\n\n').filter(part => /^\|.*\| tests \|\n/.test(part))
+    const tables = read('docs/internals/invariants.md').split('\n\n').filter(part => /^\|.*\| tests \|\n/.test(part))
     const rows = tables.flatMap(table => table.trim().split('\n').slice(2))
 
     expect(rows).to.have.length.above(100)
@@ -113,6 +114,6 @@ describe('docs/guarantees.md', () => {
     const simulations = textOf('test/simulation', 'test/model', 'test/features/groups')
     const exists = (name: string): boolean => simulations.includes(`'${name}'`)
 
-    expect(missing(['docs/guarantees.md'], /^([a-z]+(?:-[a-z]+)+)$/g, exists)).to.deep.equal([])
+    expect(missing(['docs/internals/invariants.md'], /^([a-z]+(?:-[a-z]+)+)$/g, exists)).to.deep.equal([])
   })
 })

@@ -7,10 +7,10 @@ import * as incomplete from '../../src/protocols/wire/incomplete-messages.js'
 import * as piped from '../../src/protocols/wire/streaming-rpc.js'
 import * as door from '../../src/transport/connection-guard.js'
 
-const PAGE = readFileSync(new URL('../../../docs/operations/security.md', import.meta.url), 'utf8')
+const PAGE = readFileSync(new URL('../../../docs/internals/defenses.md', import.meta.url), 'utf8')
 const MIB = 2 ** 20
 
-describe('docs/operations/security.md', () => {
+describe('docs/internals/defenses.md', () => {
   it('has every budget with its figure', () => {
     const known = { ...existence, ...append, ...gate, ...incomplete, ...piped, ...door } as Record<string, unknown>
     const limits = Object.entries(known).filter((entry): entry is [string, number] =>

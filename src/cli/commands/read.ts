@@ -293,8 +293,8 @@ async function* oneByOne (records: AsyncIterable<StreamRecord>): AsyncGenerator<
 }
 
 /**
- * Returns where the stream ended when the command was started, so that records appended while it connected are included.
- * If the local clock is behind the stream's last record, it is corrected by the difference.
+ * Returns where the stream ended when the command was started, so that records appended while it connected are
+ * included. If the local clock is behind the stream's last record, it is corrected by the difference.
  */
 async function endAt (stream: Stream, terminal: Terminal): Promise<From> {
   return stream.partitions.length > 1

@@ -29,7 +29,11 @@ export function tracedAppends (
         ? undefined
         : tracer.begin(
           'commit',
-          { 'catenary.stream': stream, 'catenary.records': request.frame.count, 'catenary.bytes': request.frame.length },
+          {
+            'catenary.stream': stream,
+            'catenary.records': request.frame.count,
+            'catenary.bytes': request.frame.length
+          },
           traceparent
         )
       try {

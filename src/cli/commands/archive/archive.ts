@@ -8,7 +8,10 @@ import type { ArchiveStatus } from '../../../api/surface.js'
 import type { Output } from '../../output/terminal.js'
 
 const KEEP_LOCAL = { min: '0s', max: '36500d', unit: 'd' }
-const keepLocalOption = durationOption(KEEP_LOCAL, 'how long nodes keep archived segments, unless they need the disk space')
+const keepLocalOption = durationOption(
+  KEEP_LOCAL,
+  'how long nodes keep archived segments, unless they need the disk space'
+)
 
 /** the options of `stream create` and `stream alter` */
 export const STREAM_ARCHIVE_OPTIONS = {

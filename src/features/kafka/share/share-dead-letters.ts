@@ -100,7 +100,10 @@ export class ShareDeadLetters {
         }
         if (this.#room === 0) {
           await report(left).catch(() => {/* the group refuses this report, and pauses */})
-          throw new KafkaError(KAFKA.kafkaStorageError, `The group has no quota left for dead letters: ${this.#lastWarning}`)
+          throw new KafkaError(
+            KAFKA.kafkaStorageError,
+            `The group has no quota left for dead letters: ${this.#lastWarning}`
+          )
         }
         const some = firstRecords(left, this.#room)
         left = splitByRuns(left, some).outside

@@ -1,6 +1,6 @@
 /** Estimates the disk space that a data directory has reserved, without opening it. */
 import { FileDisk } from './disk/file-disk.js'
-import { STREAMS_FOLDER } from './disk-storage.js'
+import { STREAMS_FOLDER } from './segments/segment-paths.js'
 import { RESERVED_FOLDER } from './room/reservations.js'
 import { QUARANTINED_FOLDER } from './segments/quarantine.js'
 import type { ReservedBytes } from './room/room.js'

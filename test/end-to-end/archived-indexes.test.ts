@@ -223,7 +223,7 @@ describe('an indexed stream in the archive', () => {
     const [stream] = await archived(40)
     const [node] = await shardsOf(stream) as [number]
     const storage = cluster.world.machines[node]!.life!.storage!
-    storage.eraseKeys = async () => await Promise.reject(new Error('the test delays it'))
+    storage.keys.erase = async () => await Promise.reject(new Error('the test delays it'))
     await stream.eraseWhere({ headers: { customer: 'c2' } }, { delayMs: 0, asEvents: true })
     let isGone = false
     const gone = stream.erasures.gone().then(() => {
@@ -232,7 +232,7 @@ describe('an indexed stream in the archive', () => {
     await cluster.sleep(90_000)
     expect([isGone, filesWithCustomer(stream, 2).length > 0]).to.deep.equal([false, true])
 
-    Reflect.deleteProperty(storage, 'eraseKeys')
+    Reflect.deleteProperty(storage.keys, 'erase')
     await gone
     expect(filesWithCustomer(stream, 2)).to.deep.equal([])
   })

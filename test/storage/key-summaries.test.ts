@@ -20,7 +20,7 @@ const index = async (): Promise<Uint32Array[]> => [pairs([7, 0], [7, 1], [8, 1])
 
 describe('a summary of key indexes', () => {
   let storage: MemoryStorage
-  const summarize = async (): Promise<void> => await storage.summarizeKeys(summary, [undefined, segment], TAG)
+  const summarize = async (): Promise<void> => await storage.keys.summarize(summary, [undefined, segment], TAG)
   const paths = (): string[] => storage.memory.paths.filter(path => path.includes('.summary'))
 
   beforeEach(async () => {
@@ -28,7 +28,7 @@ describe('a summary of key indexes', () => {
     const store = await storage.create(header)
     appendSeal(store)
     await store.seal()
-    await storage.indexKeys(segment, TAG, index)
+    await storage.keys.write(segment, TAG, index)
     await summarize()
     expect(paths()).to.deep.equal([`streams/${stream}/0000000064.summary`])
   })
@@ -39,15 +39,15 @@ describe('a summary of key indexes', () => {
   it('lists each hash of a segment once, and a segment that the node lacks for any hash', async () => {
     storage = await storage.reopen()
 
-    expect((await storage.searchSummary(summary, [7]))!(7)).to.deep.equal(pairs([ANY_HASH, 0], [7, 1], [8, 1]))
+    expect((await storage.keys.searchSummary(summary, [7]))!(7)).to.deep.equal(pairs([ANY_HASH, 0], [7, 1], [8, 1]))
   })
 
   it('counts as missing if it has another tag, or is damaged', async () => {
-    expect(await storage.searchSummary({ ...summary, tag: 10 }, [7])).to.equal(undefined)
+    expect(await storage.keys.searchSummary({ ...summary, tag: 10 }, [7])).to.equal(undefined)
     const file = storage.memory.bytes(paths()[0]!)
     file[file.length - 8]! ^= 1
 
-    expect(await storage.searchSummary(summary, [7])).to.equal(undefined)
+    expect(await storage.keys.searchSummary(summary, [7])).to.equal(undefined)
   })
 
   it('loses the hashes that only erased blocks had, and can be searched during the whole erasure', async () => {
@@ -56,15 +56,15 @@ describe('a summary of key indexes', () => {
       isErasing = false
     })
     while (isErasing) {
-      expect(await storage.searchSummary(summary, [7])).to.be.a('function')
-      expect(await storage.searchKeys(segment, TAG, [7])).to.be.a('function')
+      expect(await storage.keys.searchSummary(summary, [7])).to.be.a('function')
+      expect(await storage.keys.search(segment, TAG, [7])).to.be.a('function')
       await nextTurn(systemClock)
     }
     await erasing
     storage = await storage.reopen()
 
-    expect((await storage.searchSummary(summary, [7]))!(7)).to.deep.equal(pairs([ANY_HASH, 0], [7, 1]))
-    expect((await storage.searchKeys(segment, TAG, [7]))!(7)).to.deep.equal(pairs([7, 0]))
+    expect((await storage.keys.searchSummary(summary, [7]))!(7)).to.deep.equal(pairs([ANY_HASH, 0], [7, 1]))
+    expect((await storage.keys.search(segment, TAG, [7]))!(7)).to.deep.equal(pairs([7, 0]))
   })
 
   it('is removed by an erasure if the index is damaged, which alone tells the erased hashes', async () => {
@@ -77,13 +77,13 @@ describe('a summary of key indexes', () => {
   const CHANGES: Record<string, () => Promise<unknown>> = {
     removed: async () => await storage.remove(segment),
     quarantined: async () => await storage.quarantine(segment),
-    'indexed with other headers': async () => await storage.indexKeys(segment, TAG + 1, index)
+    'indexed with other headers': async () => await storage.keys.write(segment, TAG + 1, index)
   }
   for (const [name, change] of Object.entries(CHANGES)) {
     it(`is removed when a segment is ${name}, even while the summary is being built`, async () => {
       await Promise.all([summarize(), change()])
 
-      expect([paths(), await storage.searchSummary(summary, [7])]).to.deep.equal([[], undefined])
+      expect([paths(), await storage.keys.searchSummary(summary, [7])]).to.deep.equal([[], undefined])
     })
   }
 
@@ -91,7 +91,7 @@ describe('a summary of key indexes', () => {
     Object.assign(storage.memory, { room: () => ({ freeBytes: 0, totalBytes: 0 }) })
     storage = await storage.reopen()
     await storage.giveWay(1)
-    expect(await storage.searchKeys(segment, TAG, [])).to.be.a('function')
+    expect(await storage.keys.search(segment, TAG, [])).to.be.a('function')
     await summarize()
 
     expect(paths()).to.deep.equal([])
@@ -108,13 +108,13 @@ describe('a summary of key indexes', () => {
     })
 
     it('loses erased hashes without the data, and remembers how far it has come', async () => {
-      await storage.eraseKeys(segment, 37, [{ from: 38, to: 39 }])
-      await storage.markKeysErased(stream, 12)
+      await storage.keys.erase(segment, 37, [{ from: 38, to: 39 }])
+      await storage.keys.markErased(stream, 12)
       storage = await storage.reopen()
 
-      expect((await storage.searchSummary(summary, [7]))!(7)).to.deep.equal(pairs([ANY_HASH, 0], [7, 1]))
-      expect((await storage.searchKeys(segment, TAG, [7]))!(7)).to.deep.equal(pairs([7, 0]))
-      expect(await storage.keysErasedTo(stream)).to.equal(12)
+      expect((await storage.keys.searchSummary(summary, [7]))!(7)).to.deep.equal(pairs([ANY_HASH, 0], [7, 1]))
+      expect((await storage.keys.search(segment, TAG, [7]))!(7)).to.deep.equal(pairs([7, 0]))
+      expect(await storage.keys.erasedTo(stream)).to.equal(12)
     })
 
     it('gives way alone if the disk has no other room', async () => {
@@ -129,7 +129,7 @@ describe('a summary of key indexes', () => {
       expect(files()).to.deep.equal(['keys', 'summary'])
       await storage.forgetStream(stream, 65)
 
-      expect([files(), [...storage.streamsWithKeptKeys]]).to.deep.equal([[], []])
+      expect([files(), [...storage.keys.streamsWithKept]]).to.deep.equal([[], []])
     })
 
     it('is removed with that index when the segment returns to the node', async () => {

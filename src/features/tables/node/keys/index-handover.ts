@@ -22,7 +22,7 @@ const REASON = 'its other nodes are still building the key indexes of its archiv
 export interface IndexHandoverOptions {
   /** peer id of this node */
   readonly self: string
-  readonly storage: Pick<Storage, 'streamsWithKeptKeys'>
+  readonly storage: Pick<Storage, 'keys'>
   readonly segments: Pick<SegmentList, 'of' | 'newest' | 'around' | 'firstKept' | 'holdersOf' | 'isArchived'>
   readonly heads: Pick<StreamHeads, 'confirm' | 'isLocked'>
   readonly catalog: Pick<ShardCatalog, 'whyGone'>
@@ -41,7 +41,7 @@ export class IndexHandover {
 
   /** Returns the streams that still need this node's indexes. */
   async unfinished (): Promise<UnfinishedHandover[]> {
-    const found = await Promise.all([...this.#options.storage.streamsWithKeptKeys].map(async stream => {
+    const found = await Promise.all([...this.#options.storage.keys.streamsWithKept].map(async stream => {
       const listed = await this.isNeeded(stream) ? this.#lastArchived(stream) : undefined
       return listed == null ? [] : [{ listed, reason: REASON }]
     }))

@@ -38,17 +38,7 @@ export interface KeptIndexesOptions extends JobOptions {
   readonly self: string
   readonly keyIndexer: Pick<KeyIndexer, 'indexArchived' | 'searchSummary' | 'wake'>
   readonly handover: Pick<IndexHandover, 'isNeeded'>
-  readonly storage: Pick<
-    Storage,
-    | 'streamsWithKeptKeys'
-    | 'hasKeptKeys'
-    | 'removeKeptKeys'
-    | 'hasKeys'
-    | 'searchKeys'
-    | 'eraseKeys'
-    | 'keysErasedTo'
-    | 'markKeysErased'
-  >
+  readonly storage: Pick<Storage, 'keys'>
   readonly segments: Pick<SegmentList, 'streams' | 'has' | 'of' | 'newest' | 'firstKept' | 'getKept' | 'page'>
   readonly sealedSegments: Pick<SealedSegments, 'record' | 'serves'>
   readonly sealHistory: Pick<SealHistory, 'fill' | 'addToList'>
@@ -85,7 +75,7 @@ export class KeptIndexes extends KeyedJob<StreamId> implements DataPlace {
   }
 
   override start (): void {
-    for (const stream of this.#options.storage.streamsWithKeptKeys) {
+    for (const stream of this.#options.storage.keys.streamsWithKept) {
       this.#changed.add(stream)
     }
     this.#noteArchived()
@@ -102,7 +92,7 @@ export class KeptIndexes extends KeyedJob<StreamId> implements DataPlace {
     { hashes, hasHeaders }: HashedSelector,
     names: IndexedNames
   ): Promise<KeyBuckets | undefined> {
-    const buckets = await this.#options.storage.searchKeys(segment, hasHeaders ? names.tag : undefined, hashes)
+    const buckets = await this.#options.storage.keys.search(segment, hasHeaders ? names.tag : undefined, hashes)
     if (buckets == null && !this.#missing.has(stream)) {
       this.#noteChange(stream) // The search may have found the file damaged.
     }
@@ -119,7 +109,7 @@ export class KeptIndexes extends KeyedJob<StreamId> implements DataPlace {
   entries (): PlaceEntry[] {
     const { storage, catalog } = this.#options
     const entries: PlaceEntry[] = []
-    for (const stream of storage.streamsWithKeptKeys) {
+    for (const stream of storage.keys.streamsWithKept) {
       if (catalog.lastDueOf(stream) != null && this.#hasUnneeded(stream)) {
         entries.push(waitingFor(stream, 'key indexes of archived segments are being deleted'))
       } else if (this.#isBehindErasures(stream)) {
@@ -132,7 +122,7 @@ export class KeptIndexes extends KeyedJob<StreamId> implements DataPlace {
   }
 
   protected due (): StreamId[] {
-    const withIndexes = [...this.#options.storage.streamsWithKeptKeys]
+    const withIndexes = [...this.#options.storage.keys.streamsWithKept]
     // The deletion of a copy leaves its index on any node, and no event follows that.
     for (const stream of withIndexes.filter(stream => !this.#keeps(stream))) {
       this.#changed.add(stream)
@@ -155,7 +145,7 @@ export class KeptIndexes extends KeyedJob<StreamId> implements DataPlace {
         throw err
       })
     }
-    if (this.#options.storage.hasKeptKeys(stream, Infinity) && this.#isBehindErasures(stream)) {
+    if (this.#options.storage.keys.hasKept(stream, Infinity) && this.#isBehindErasures(stream)) {
       await this.#erase(stream, signal)
     }
 
@@ -164,7 +154,7 @@ export class KeptIndexes extends KeyedJob<StreamId> implements DataPlace {
 
   #noteChange (stream: StreamId): void {
     const { storage, catalog } = this.#options
-    if (storage.hasKeptKeys(stream, Infinity) || (catalog.archivedBelow(stream) > 0 && this.#keeps(stream))) {
+    if (storage.keys.hasKept(stream, Infinity) || (catalog.archivedBelow(stream) > 0 && this.#keeps(stream))) {
       this.#changed.add(stream)
     }
   }
@@ -192,7 +182,7 @@ export class KeptIndexes extends KeyedJob<StreamId> implements DataPlace {
   #hasUnneeded (stream: StreamId): boolean {
     const first = this.#firstNeeded(stream)
 
-    return first > 0 && this.#options.storage.hasKeptKeys(stream, first)
+    return first > 0 && this.#options.storage.keys.hasKept(stream, first)
   }
 
   #isBehindErasures (stream: StreamId): boolean {
@@ -204,11 +194,11 @@ export class KeptIndexes extends KeyedJob<StreamId> implements DataPlace {
     if (this.#erasedTo.has(stream)) {
       return
     }
-    const stored = await storage.keysErasedTo(stream)
+    const stored = await storage.keys.erasedTo(stream)
     const { end } = catalog
     // After a crash, this node may know less of the catalog than before, and then builds indexes with erased records.
     if (stored > end) {
-      await storage.markKeysErased(stream, end)
+      await storage.keys.markErased(stream, end)
     }
     this.#erasedTo.set(stream, Math.min(stored, end))
   }
@@ -218,7 +208,7 @@ export class KeptIndexes extends KeyedJob<StreamId> implements DataPlace {
     const { storage, segments, catalog, keyIndexer, clock } = this.#options
     await this.#checkHandover(stream)
     const first = this.#firstNeeded(stream)
-    await storage.removeKeptKeys(stream, first)
+    await storage.keys.removeKept(stream, first)
     this.#missing.delete(stream)
     const below = catalog.archivedBelow(stream)
     if (first >= below || !this.#keeps(stream) || this.#awaitsRecovery(stream)) {
@@ -241,7 +231,7 @@ export class KeptIndexes extends KeyedJob<StreamId> implements DataPlace {
 
   async #checkHandover (stream: StreamId): Promise<void> {
     const { storage, handover } = this.#options
-    const hasLeft = !this.#keeps(stream) && storage.hasKeptKeys(stream, Infinity) && !this.#awaitsRecovery(stream)
+    const hasLeft = !this.#keeps(stream) && storage.keys.hasKept(stream, Infinity) && !this.#awaitsRecovery(stream)
     if (hasLeft && await handover.isNeeded(stream)) {
       this.#handingOver.add(stream)
     } else {
@@ -279,10 +269,14 @@ export class KeptIndexes extends KeyedJob<StreamId> implements DataPlace {
     for (const listed of group) {
       const { segment, number } = listed
       // The `KeyIndexer` builds the indexes of this node's copies.
-      if (number >= first + SUMMARY_SEGMENTS || sealedSegments.serves(segment) || storage.hasKeys(segment, names.tag)) {
+      if (
+        number >= first + SUMMARY_SEGMENTS || sealedSegments.serves(segment) || storage.keys.has(segment, names.tag)
+      ) {
         continue
       }
-      const isThere = isSummarized ? storage.hasKeys(segment) : await storage.searchKeys(segment, names.tag, []) != null
+      const isThere = isSummarized
+        ? storage.keys.has(segment)
+        : await storage.keys.search(segment, names.tag, []) != null
       if (!isThere) {
         missing.push(listed)
       }
@@ -305,12 +299,12 @@ export class KeptIndexes extends KeyedJob<StreamId> implements DataPlace {
       const heights = { from: baseHeight, to: list[at + 1]?.baseHeight ?? Number.MAX_SAFE_INTEGER }
       const erased = catalog.erasedIn(stream, heights, since)
       if (erased.length > 0) {
-        await storage.eraseKeys(segment, baseHeight, erased)
+        await storage.keys.erase(segment, baseHeight, erased)
       } else if (at % SUMMARY_SEGMENTS === 0) {
         await nextTurn(clock)
       }
     }
-    await storage.markKeysErased(stream, end)
+    await storage.keys.markErased(stream, end)
     this.#erasedTo.set(stream, end)
     this.#noteChange(stream) // An index that couldn't be written again was removed.
   }

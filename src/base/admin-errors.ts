@@ -16,15 +16,15 @@ export class CatalogFullError extends CatenaryError {
 }
 
 const QUOTA_WORDS: ReadonlyMap<string, string> = new Map([
-  ['room', 'bytes of storage'],
+  ['disk space', 'bytes of storage'],
   ['streams', 'streams and consumer groups']
 ])
 
 /**
- * The call would exceed the quota granted to `subject` for the streams `pattern`: `limit` of `what`, which is `room`
- * (bytes on all nodes together), `streams` (with consumer groups), `bytes a second`, `blocks a second` or `changes an
- * hour`. `retryAfterMs` says when to retry; it is 0 where clients don't wait, since time alone frees nothing, or not
- * soon.
+ * The call would exceed the quota granted to `subject` for the streams `pattern`: `limit` of `what`, which is
+ * `disk space` (bytes on all nodes together), `streams` (with consumer groups), `bytes a second`, `records a second` or
+ * `changes an hour`. `retryAfterMs` says when to retry; it is 0 where clients don't wait, since time alone frees
+ * nothing, or not soon.
  */
 export class QuotaError extends CatenaryError {
   static override readonly declares: Declaration = {

@@ -94,7 +94,7 @@ describe('two certificates of one segment', () => {
 
   it('are not a fork if one is a receipt for blocks below the seal, which is rejected', async () => {
     expect(await refusal(await planted({ end: 2, hash: stream.frames[1]!.lastHash }))).to.match(
-      /block below 2, and the seal of .* is below 3/
+      /record below 2, and the seal of .* is below 3/
     )
     held = { ...held!, hashBelow: async () => undefined }
     expect(await refusal(await planted({ end: 2, hash: other }))).to.match(/the seal of .* is below 3/)

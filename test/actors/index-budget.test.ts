@@ -78,7 +78,7 @@ describe('the budget for the indexes of open segments', () => {
 
   it('leaves a stream writable whose quota allows no other segment, and seals no smaller ones in its place', async () => {
     masters[1]!.sealing.checkQuota = async () => {
-      throw new QuotaError('room', 1, 'somebody', '*')
+      throw new QuotaError('disk space', 1, 'somebody', '*')
     }
 
     expect(await sealedWith(19 * FRAME_BYTES)).to.deep.equal([undefined, undefined, undefined])

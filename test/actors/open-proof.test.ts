@@ -150,7 +150,7 @@ describe('a node that is asked to open a segment', () => {
     }))
     expect(await forged({}, sign(signer(0), certificate), forgery)).to.match(/signature of .* is wrong/)
     // of the successor's shards, which have no say
-    expect(await forged({}, sign(signer(1), certificate), sign(signer(3), certificate))).to.match(/not a shard/)
+    expect(await forged({}, sign(signer(1), certificate), sign(signer(3), certificate))).to.match(/has no copy of/)
     expect(await forged({ epoch: certificate!.epoch + 1 })).to.match(/is wrong/)
   })
 
@@ -168,7 +168,7 @@ describe('a node that is asked to open a segment', () => {
   it('rejects a certificate of another incarnation of a shard', async () => {
     const { certificate } = request.openProof
     expect(await forged({}, sign(signer(0), certificate), sign(signer(2), certificate, 'ab'.repeat(16)))).to.match(
-      /not a shard/
+      /has no copy of/
     )
     const renamed = sign(signer(2), certificate, 'ab'.repeat(16)).then(entry => ({
       ...entry,

@@ -87,7 +87,7 @@ describe("a segment whose successor exceeds the stream's quota", () => {
       mayGrow: async (kept = 0) => {
         await known
         if (kept < needed) {
-          throw new QuotaError('room', 1, 'somebody', '*')
+          throw new QuotaError('disk space', 1, 'somebody', '*')
         }
       },
       fenced: (settings: Settings) => settings,

@@ -55,8 +55,8 @@ describe('a certificate', () => {
   it('is invalid with a signature from outside, even in addition to a majority', async () => {
     const stranger = await sign(signer(3))
 
-    expect(await refusal({ ...claim, signatures: [first, stranger] })).to.match(/not a shard/)
-    expect(await refusal({ ...claim, signatures: [first, second, stranger] })).to.match(/not a shard/)
+    expect(await refusal({ ...claim, signatures: [first, stranger] })).to.match(/has no copy of/)
+    expect(await refusal({ ...claim, signatures: [first, second, stranger] })).to.match(/has no copy of/)
   })
 
   it('counts no shard twice', async () => {
@@ -65,7 +65,7 @@ describe('a certificate', () => {
 
   it('does not count a shard that has lost its disk since', async () => {
     const reborn = await sign(signer(1), claim, 'ff'.repeat(16))
-    expect(await refusal({ ...claim, signatures: [first, reborn] })).to.match(/not a shard/)
+    expect(await refusal({ ...claim, signatures: [first, reborn] })).to.match(/has no copy of/)
 
     // nor if the old incarnation is combined with the new signature
     expect(await refusal({ ...claim, signatures: [first, { ...reborn, incarnation: second.incarnation }] })).to.match(
@@ -124,7 +124,7 @@ describe('a certificate', () => {
 
     expect(await refusal({ ...claim, signatures: [first] }, shards, counting)).to.match(/majority/)
     expect(await refusal({ ...claim, signatures: [first, second, await sign(signer(3))] }, shards, counting)).to.match(
-      /not a shard/
+      /has no copy of/
     )
     expect(
       await refusal({ ...claim, signatures: [first, { ...second, signature: new Uint8Array(63) }] }, shards, counting)

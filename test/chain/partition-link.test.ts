@@ -53,7 +53,7 @@ describe("the proof of a partition, verified with its stream's id", () => {
     await expectFailure(verify(invented, await linkFor(invented, [])), InvalidProofError, 'claims to be a partition')
     await expectFailure(verify(invented, ownGenesis), InvalidProofError, 'claims to be a partition')
     await expectFailure(verify(invented, await linkFor(invented, [2])), InvalidCertificateError, 'no majority')
-    await expectFailure(verify(invented, await linkFor(invented, [3, 4])), InvalidCertificateError, 'not a shard')
+    await expectFailure(verify(invented, await linkFor(invented, [3, 4])), InvalidCertificateError, 'has no copy of')
     await expectFailure(verify(invented, await linkFor(real, [0, 1])), InvalidCertificateError, 'signature')
   })
 

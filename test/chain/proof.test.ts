@@ -73,7 +73,7 @@ describe('a proof', () => {
       number: 2,
       epoch: 3,
       end: 8,
-      shardCount: 3,
+      copies: 3,
       signers: [signer(2).peerId, signer(3).peerId]
     })
     expect(proven.records.map(({ data }) => Buffer.from(data).toString())).to.deep.equal(['six'])
@@ -168,10 +168,10 @@ describe('a proof', () => {
 
   it('is rejected without a majority of the segment that the seals lead to', async () => {
     expect(await refusal(stream.proof(7, 8, { receipt: await stream.receipt([2]) }))).to.match(
-      /1 of 3 shards are no majority/
+      /1 of 3 copies are no majority/
     )
     expect(await refusal(stream.proof(7, 8, { receipt: await stream.receipt([2, 2]) }))).to.match(/signed twice/)
-    expect(await refusal(stream.proof(7, 8, { receipt: await stream.receipt([0, 1]) }))).to.match(/not a shard/)
+    expect(await refusal(stream.proof(7, 8, { receipt: await stream.receipt([0, 1]) }))).to.match(/has no copy of/)
   })
 
   it('is rejected if signatures are over different epochs, or by another incarnation', async () => {
@@ -185,7 +185,7 @@ describe('a proof', () => {
 
     const reborn = await sign(signer(3), receipt, 'ff'.repeat(16))
     expect(await refusal(stream.proof(7, 8, { receipt: { ...receipt, signatures: [...receipt.signatures, reborn] } })))
-      .to.match(/not a shard/)
+      .to.match(/has no copy of/)
   })
 
   it("is rejected if a seal is missing, out of place, or not certified by the previous segment's shards", async () => {
@@ -211,7 +211,7 @@ describe('a proof', () => {
       )
     ).to.match(/speaks of height 4/)
     expect(await refusal(stream.proof(7, 8, { seals: [first!, { ...second!, certificate: await receiptOf([2, 4]) }] })))
-      .to.match(/not a shard/)
+      .to.match(/has no copy of/)
     expect(await refusal(stream.proof(7, 8, { seals: [first!, { ...second!, certificate: await receiptOf([1]) }] }))).to
       .match(/no majority/)
     const frame = stream.frames[2]!
@@ -352,7 +352,7 @@ describe("a proof's file", () => {
     expect(await changed(text => text.replace('"receipt": {', '"receipt": [{').replace('  "from"', '"f"'))).to.match(
       /not JSON/
     )
-    expect(await changed(text => text.replace('"from": 6', '"from": 5'))).to.match(/blocks from 5 to/)
+    expect(await changed(text => text.replace('"from": 6', '"from": 5'))).to.match(/records from 5 to/)
     expect(await check(new Uint8Array(PROOF_FILE_BYTES_MAX + 1))).to.be.instanceOf(InvalidProofError)
   })
 

@@ -31,7 +31,8 @@ describe('catenary append', () => {
   }
   const lines = async (): Promise<string[]> => {
     const blocks = (await shell.run('read orders --json')).stdout.trim().split('\n').filter(line => line !== '')
-    return blocks.map(block => (JSON.parse(block) as { value: string }).value)
+    // A value that is JSON keeps its text, and comes last.
+    return blocks.map(line => (JSON.parse(line) as { value?: string }).value ?? /"json":(.*)}$/.exec(line)![1]!)
   }
   const lastToken = async (): Promise<string> => {
     const blocks = (await shell.run('read orders --json')).stdout.trim().split('\n')

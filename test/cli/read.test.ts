@@ -4,7 +4,7 @@ import { FakeShell } from './support.js'
 
 interface Printed {
   readonly token: string
-  readonly timestamp: number
+  readonly time: string
 }
 
 describe('catenary read', () => {
@@ -25,7 +25,7 @@ describe('catenary read', () => {
   it('begins after a token, at the last few blocks, or at a time as --json prints it', async () => {
     expect(await read(`--after ${blocks[0]!.token}`)).to.equal('two\nthree\n')
     expect(await read('--last 2')).to.equal('two\nthree\n')
-    expect(await read(`--from ${blocks[0]!.timestamp}`)).to.equal('one\ntwo\nthree\n')
+    expect(await read(`--from ${blocks[0]!.time}`)).to.equal('one\ntwo\nthree\n')
     expect(await shell.run('read orders --last 2 --from 1')).to.include({ code: 2, stdout: '' })
   })
 

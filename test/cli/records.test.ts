@@ -33,12 +33,12 @@ describe('catenary with a stream of records', () => {
       '0|ada|London: N1|source=import,a=b=c|%\t.\n1|alan||source=import,a=b=c|%\t.\n2||nobody|source=import,a=b=c|%\t.\n'
     )
     const blocks = (await shell.run('read users --json')).stdout.trim().split('\n').map(line =>
-      JSON.parse(line) as { key: unknown, value: unknown, headers: unknown }
+      JSON.parse(line) as Record<string, unknown>
     )
-    const headers = [{ name: 'source', value: 'import' }, { name: 'a', value: 'b=c' }]
-    expect(blocks.map(({ key, value, headers }) => ({ key, value, headers }))).to.deep.equal([
+    const headers = [['source', 'import'], ['a', 'b=c']]
+    expect(blocks.map(({ height: _, token: __, time: ___, ...content }) => content)).to.deep.equal([
       { key: 'ada', value: 'London: N1', headers },
-      { key: 'alan', value: null, headers },
+      { key: 'alan', tombstone: true, headers },
       { key: null, value: 'nobody', headers }
     ])
     expect((await shell.run('stream info users')).stdout).to.match(/content +records/)
@@ -60,11 +60,11 @@ describe('catenary with a stream of records', () => {
 
       expect([code, stdout.split('\n').find(line => line.startsWith(' '))!.trim()]).to.deep.equal([
         0,
-        '{"key":"ada","headers":[{"name":"source","value":"import"}],"value":"\\u{9b}2JLondon"}'
+        '{"key":"ada","headers":[["source","import"]],"value":"\\u{9b}2JLondon"}'
       ])
       expect(await readFile(join(shell.cwd, 'value'), 'utf8')).to.equal('\u009b2JLondon')
       expect(JSON.parse((await shell.run('verify-proof r.json --json')).stdout)).to.have.nested.property(
-        'blocks[0].key',
+        'listed[0].key',
         'ada'
       )
       expect((await shell.run('verify-proof r.json --out r.json')).stderr).to.contain('it is also the input')

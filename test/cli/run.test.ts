@@ -275,7 +275,7 @@ describe('the command line', () => {
         end: 0,
         copies: 2,
         segment: 0,
-        blocks: 0,
+        entries: 0,
         bytes: 0
       })
       expect(JSON.parse((await shell.run('stream list --json')).stdout)).to.have.length(2)
@@ -327,7 +327,7 @@ describe('the command line', () => {
       await shell.run('append orders', 'one\ntwo\n')
       const { end, resumeAt } = await [...shell.cluster.logs.values()][0]!.recover(2)
 
-      expect(JSON.parse((await shell.run('stream list --json')).stdout)[0]).to.include({ blocks: end, end: resumeAt })
+      expect(JSON.parse((await shell.run('stream list --json')).stdout)[0]).to.include({ entries: end, end: resumeAt })
     })
 
     it('creates a key once, and prints the peer id of an existing one', async () => {
@@ -393,7 +393,7 @@ describe('the command line', () => {
       expect((await shell.run(`fetch ${second}`)).stdout).to.equal('two')
       expect(JSON.parse((await shell.run(`fetch ${third} --json`)).stdout)).to.include({
         height: 2,
-        data: 'three',
+        value: 'three',
         token: third
       })
       expect((await shell.run(`read orders --from ${second} --tokens`)).stdout).to.equal(
@@ -410,8 +410,8 @@ describe('the command line', () => {
       expect(JSON.parse(stderr)).to.include({ appended: 2, firstHeight: 0, lastHeight: 1, lastToken: tokens[1].token })
 
       const blocks = (await shell.run('read orders --json')).stdout.trim().split('\n').map(line => JSON.parse(line))
-      expect(blocks.map(block => block.data)).to.deep.equal(['one', 'two'])
-      expect(blocks[0]).to.have.all.keys('height', 'token', 'timestamp', 'data')
+      expect(blocks.map(block => block.value)).to.deep.equal(['one', 'two'])
+      expect(blocks[0]).to.have.all.keys('height', 'token', 'time', 'key', 'headers', 'value')
     })
 
     it('appends files, all or none of them', async () => {
@@ -429,7 +429,7 @@ describe('the command line', () => {
           'stderr'
         ).that.matches(/^catenary: InvalidArgument: .*directory/)
         expect((await shell.run('read orders')).stdout).to.equal('')
-        expect((await shell.run('append orders a b')).stderr).to.match(/^appended 3 blocks/)
+        expect((await shell.run('append orders a b')).stderr).to.match(/^appended 3 records/)
         expect((await shell.run('read orders')).stdout).to.equal('one\ntwo\nthree\n')
         expect((await shell.run('read orders --from 1 --limit 1')).stdout).to.equal('two\n')
       } finally {
@@ -441,7 +441,9 @@ describe('the command line', () => {
       const records = Buffer.from([2, 0, 0, 0, 0xff, 0x0a, 0, 0, 0, 0])
       expect((await shell.run('append orders --binary', records)).code).to.equal(0)
       expect(Buffer.from((await shell.run('read orders --binary')).stdout, 'latin1')).to.deep.equal(records)
-      expect(JSON.parse((await shell.run('read orders --limit 1 --json')).stdout)).to.include({ dataBase64: '/wo=' })
+      expect(JSON.parse((await shell.run('read orders --limit 1 --json')).stdout)).to.deep.include({
+        value: { base64: '/wo=' }
+      })
     })
 
     it("accepts a part of a node's id if only one node matches", async () => {
@@ -476,13 +478,13 @@ describe('the command line', () => {
 
       const read = async (name: string): Promise<unknown[]> =>
         (await shell.run(`--json read ${name}`)).stdout.trim().split('\n').map(line => {
-          const { key, headers, value } = JSON.parse(line) as Record<string, unknown>
-          return { key, headers, value }
+          const { height: _, token: __, time: ___, ...content } = JSON.parse(line) as Record<string, unknown>
+          return content
         })
       expect(await read('restored')).to.deep.equal(await read('users'))
       expect(await read('restored')).to.deep.equal([
-        { key: 'ada', headers: [{ name: 'source', value: 'import' }], value: 'London' },
-        { key: 'alan', headers: [{ name: 'source', value: 'import' }], value: null }
+        { key: 'ada', headers: [['source', 'import']], value: 'London' },
+        { key: 'alan', headers: [['source', 'import']], tombstone: true }
       ])
       expect((await shell.run('append restored --binary --key-separator :')).stderr).to.match(
         /^catenary: Usage: .*--binary/
@@ -551,7 +553,7 @@ describe('the command line', () => {
       expect(stderr).to.match(/^nothing to delete.* height 1\n.* height 0\n$/)
       await shell.run('append orders', 'three\n')
       const all = await shell.run('stream trim orders --before end --json')
-      expect(JSON.parse(all.stdout)).to.deep.include({ deleted: { segments: 2, blocks: 4 } })
+      expect(JSON.parse(all.stdout)).to.deep.include({ deleted: { segments: 2, entries: 4 } })
       expect(await shell.run('stream trim orders')).to.include({ code: 2 }).and.to.have.property('stderr').that
         .contains('--before is missing')
     })
@@ -561,12 +563,12 @@ describe('the command line', () => {
       expect(await shell.run('stream lock orders')).to.deep.equal({ code: 0, stdout: '', stderr: 'locked orders\n' })
       const { code, stdout } = await shell.run('stream verify orders')
       expect(code).to.equal(0)
-      expect(stdout).to.contain('verified orders: 3 records in 1 segment').and.contain('1 certificate').and.contain(
+      expect(stdout).to.contain('verified orders: 2 records in 1 segment').and.contain('1 certificate').and.contain(
         'the stream is locked'
       )
       expect(JSON.parse((await shell.run('stream verify orders --json')).stdout)).to.deep.include({
         genesis: true,
-        blocks: { data: 2, seal: 1, producers: 0 }
+        entries: { data: 2, seal: 1, producers: 0 }
       })
       expect(await shell.run('append orders', 'late\n')).to.include({ code: 1 })
     })
@@ -585,10 +587,10 @@ describe('the command line', () => {
           await writeFile(join(shell.cwd, 'one.json'), stdout)
           const checked = await shell.run(`verify-proof one.json --json --stream ${stream} ${options}`)
           expect(JSON.parse(checked.stdout)).to.include({ isStreamConfirmed: true }).and.to.have.nested.property(
-            'blocks[0].token',
+            'listed[0].token',
             token
           )
-          expect(JSON.parse(checked.stdout)).to.have.property('blocks').with.length(1)
+          expect(JSON.parse(checked.stdout)).to.have.property('listed').with.length(1)
         }
         expect((await shell.run('verify-proof one.json')).stderr).to.match(/--seals|the seals lead to/)
         expect(await shell.run('prove orders 17')).to.include({ code: 1 }).and.to.have.property('stderr').that.matches(
@@ -605,7 +607,7 @@ describe('the command line', () => {
       try {
         const appended = await shell.run('append orders --proof r.json --tokens', 'one\ntwo\n')
         expect(appended).to.include({ code: 0 })
-        expect(appended.stderr).to.match(/r\.json, signed by 2 copies in epoch 1/)
+        expect(appended.stderr).to.match(/r\.json, signed by 2 copies\n/)
         shell.cluster.nodes.forEach(node => {
           node.kill()
         })
@@ -615,7 +617,7 @@ describe('the command line', () => {
         const [stream] = shell.cluster.logs.keys()
         const checked = await shell.run(`verify-proof r.json --input same --stream ${stream}`)
         expect(checked).to.include({ code: 0 })
-        expect(checked.stdout).to.match(/^r\.json is valid: 2 records of orders, .* 2 of 3 shards/).and.contain(
+        expect(checked.stdout).to.match(/^r\.json is valid: 2 records of orders, .* 2 of 3 copies/).and.contain(
           appended.stdout.split('\n')[1]
         )
         expect(checked.stdout).to.contain('2 of 3 signatures: one malicious node could get a contradicting receipt')
@@ -626,7 +628,7 @@ describe('the command line', () => {
           isStreamConfirmed: true,
           name: 'orders',
           end: 2,
-          shards: 3
+          copies: 3
         })
         expect(JSON.parse((await shell.run('verify-proof r.json --json')).stdout)).to.include({
           stream,

@@ -79,7 +79,7 @@ describe('watching on the command line', () => {
     const { code, stdout } = await shell.run('bench --records 1000 --singles 20 --size 10 --json')
     expect(code).to.equal(0)
     const { stream, latencyMs, ...rest } = JSON.parse(stdout) as { stream: string, latencyMs: Record<string, number> }
-    expect(rest).to.include({ blocks: 1000, bytes: 10, singles: 20 })
+    expect(rest).to.include({ records: 1000, bytes: 10, singles: 20 })
     expect(latencyMs['50']).to.be.at.most(latencyMs['100']!)
     expect(shell.cluster.log(stream)).to.include({ locked: true })
     expect(shell.cluster.log(stream).data).to.have.length(1020)

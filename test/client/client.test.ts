@@ -491,7 +491,7 @@ describe('a client', () => {
         verifySignature
       )
 
-      expect(proven).to.include({ end: 1 }).and.to.have.property('blocks').that.deep.equals([])
+      expect(proven).to.include({ end: 1 }).and.to.have.property('records').that.deep.equals([])
     })
 
     it('with a writer, which gets a receipt for every frame', async () => {

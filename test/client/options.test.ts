@@ -42,7 +42,7 @@ const calls: ReadonlyArray<
       ackTimeoutMs: TIMES,
       lingerMs: TIMES,
       compression: ['lz4', null],
-      frameBytes: [...NUMBERS, 0],
+      batchBytes: [...NUMBERS, 0],
       inFlightBytes: [...NUMBERS, 0],
       name: ['', 'x'.repeat(256), '\udc00', 5, null],
       lastSequence: [...NUMBERS, 2 ** 53],
@@ -313,7 +313,7 @@ describe('a range that ends before it begins', () => {
     expect((await all.stream.fetchBatch({ from: token, to: token })).map(({ data }) => text(data))).to.deep.equal([
       'block 4'
     ])
-    expect(await all.stream.verify({ from: 2, to: 2 })).to.include({ from: 2, to: 2, frames: 0 })
+    expect(await all.stream.verify({ from: 2, to: 2 })).to.include({ from: 2, to: 2, batches: 0 })
     expect(await all.stream.verify({ from: token, to: token })).to.include({ from: 5, to: 6 })
   })
 

@@ -285,7 +285,7 @@ describe('reading a stream', () => {
     const [what, change, reason] of [
       ['data', (bytes: Buffer) => {
         bytes[135] = 0xff
-      }, /hashes of the blocks/],
+      }, /hashes of the records/],
       ['a hash', (bytes: Buffer) => {
         bytes[96 + 5] = (bytes[96 + 5] ?? 0) ^ 1
       }, /hashes of the records|prevHash/],
@@ -820,7 +820,7 @@ describe('reading a stream', () => {
       .to.be.instanceOf(UnconfirmedError).that.deep.includes({
         height: 27,
         missing: [all.cluster.node(1).peerId],
-        shards: 2
+        copies: 2
       })
   })
 
@@ -965,7 +965,7 @@ describe('reading a stream', () => {
       }
     })
 
-    expect(result).to.deep.include({ from: 0, to: 33, genesis: true, locked: false, segments: 3, frames: 33 })
+    expect(result).to.deep.include({ from: 0, to: 33, genesis: true, locked: false, segments: 3, batches: 33 })
     expect(result.entries).to.deep.equal({ data: 30, seal: 2, producers: 1 })
     expect(result.certificates).to.equal(2)
     expect(seen.at(-1)).to.equal(33)
@@ -985,7 +985,10 @@ describe('reading a stream', () => {
     const lies: Array<[Certificate, RegExp]> = [
       [{ ...segment.certificate!, signatures: [first!] }, /1 of 3 copies are no majority/],
       [{ ...segment.certificate!, signatures: [first!, first!] }, /signed twice/],
-      [{ ...segment.certificate!, signatures: [first!, { ...second!, incarnation: 'f'.repeat(32) }] }, /not a shard/],
+      [
+        { ...segment.certificate!, signatures: [first!, { ...second!, incarnation: 'f'.repeat(32) }] },
+        /has no copy of/
+      ],
       [
         { ...segment.certificate!, signatures: [first!, { ...second!, signature: first!.signature }] },
         /signature of .* is wrong/

@@ -29,11 +29,11 @@ describe('a client of a stream of records', () => {
     })
     const [block] = await users.poll()
     const shown = {
-      token,
       height: 0,
-      timestamp,
-      keyBase64: '/w==',
-      headers: [{ name: 'a', value: 'one' }],
+      token,
+      time: new Date(timestamp / 1000).toISOString(),
+      key: { base64: '/w==' },
+      headers: [['a', 'one']],
       value: 'London'
     }
     const posted = structuredClone(block!.toObject())

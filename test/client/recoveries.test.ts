@@ -287,7 +287,7 @@ describe('a recovered stream', () => {
       stop.abort()
       await running
 
-      expect(await target.pipeline('copy').verify()).to.include({ blocks: 4, ofLostRecords: 2, leftOut: 0 })
+      expect(await target.pipeline('copy').verify()).to.include({ records: 4, ofLostRecords: 2, leftOut: 0 })
     })
 
     it("doesn't count the gap as lag", async () => {

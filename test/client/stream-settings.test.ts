@@ -8,13 +8,13 @@ describe("the declarations of a stream's settings", () => {
   it('give each command the flags of the settings that it can set', async () => {
     const shell = new FakeShell()
     const missingIn = async (command: string): Promise<string[]> => {
-      const { stdout } = await shell.run(`stream ${command} --help`)
+      const { stdout } = await shell.run(`stream ${command} --help --all`)
       return DECLARED_SETTINGS.filter(({ flag }) => !stdout.includes(`\n  --${flag} `)).map(({ name }) => name)
     }
 
-    expect(await missingIn('create')).to.deep.equal(['placedKeys'])
+    expect(await missingIn('create')).to.deep.equal(['placedKeys', 'writers', 'readers'])
     expect(await missingIn('alter'))
-      .to.deep.equal(['content', 'mediaType', 'placedKeys', 'idWindowMs', 'requireSignatures'])
+      .to.deep.equal(['content', 'mediaType', 'placedKeys', 'idWindowMs', 'requireSignatures', 'writers', 'readers'])
   })
 
   it('make alter refuse a setting that never changes', () => {

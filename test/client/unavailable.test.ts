@@ -232,7 +232,7 @@ describe('an unavailable cluster', () => {
       isLost(await rejection(all.stream.tail()))
       expect(await all.stream.poll({ trust: 'node' })).to.have.length(1)
       const error = await rejection(all.stream.poll())
-      expect(error).to.be.instanceOf(UnconfirmedError).that.includes({ height: 0, shards: 3 })
+      expect(error).to.be.instanceOf(UnconfirmedError).that.includes({ height: 0, copies: 3 })
       expect((error as UnconfirmedError).missing).to.have.members(lost.map(({ peerId }) => peerId))
     })
   })

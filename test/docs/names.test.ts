@@ -8,6 +8,8 @@ import { reference } from '../../scripts/build/reference.js'
 const ROOT = join(import.meta.dirname, '../../..')
 /** Placeholders, and names that belong to Node.js or Helm. */
 const FOREIGN = ['test/features/NAME/', 'AbortError', '--import', '--no-hooks', '--max-old-space-size', '--ulimit']
+/** the page that lists former names */
+const RENAMES = 'docs/decisions/0115-users-meet-one-word-for-each-thing.md'
 /** The parts of log lines and of the status that the pages for operators tell them to look for. */
 const MESSAGES = [
   'could not compact',
@@ -46,7 +48,7 @@ function missing (pages: readonly string[], pattern: RegExp, exists: (name: stri
 }
 
 describe('the names in the documents', () => {
-  const pages = tracked('*.md', ':!findings')
+  const pages = tracked('*.md', ':!findings', `:!${RENAMES}`)
   const forUsers = tracked(
     '*README.md',
     'CHANGELOG.md',

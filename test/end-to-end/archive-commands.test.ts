@@ -85,7 +85,7 @@ describe('the commands for the archive', () => {
     expect(await catenary('archive status')).to.match(/orders\/1 +on +0 s +2 +0 +0 +0/)
     const frames = (await collect(stream.frames())).flatMap(({ frames }) => frames)
     expect(await stream.size()).to.deep.equal({
-      blocks: frames.at(-1)!.end,
+      entries: frames.at(-1)!.end,
       bytes: frames.filter(({ kind }) => kind !== BlockKind.seal).reduce((sum, { length }) => sum + length, 0)
     })
     // one segment of the catalog, two of this stream, and one of each other stream

@@ -230,7 +230,7 @@ describe('the audit of a range', () => {
 
     expect(proofsIn(file).map(proof => (JSON.parse(proof) as { to: number }).to))
       .to.deep.equal([64, 576, 4_672, 12_864, 14_000])
-    expect(verified).to.include({ from: 0, to: 14_000, records: 14_000 }).and.have.property('blocks').with.length(
+    expect(verified).to.include({ from: 0, to: 14_000, records: 14_000 }).and.have.property('listed').with.length(
       10_000
     )
   })

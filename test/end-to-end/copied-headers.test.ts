@@ -103,7 +103,7 @@ describe('a copy of a signed record with an id', () => {
 
       expect(headersOf(await firstIn(target))).to.deep.equal(expected)
       expect(await target.pipeline('copy').verify({ map: map ?? (({ data }) => data) }))
-        .to.include({ blocks: 1, isMapChecked: true })
+        .to.include({ records: 1, isMapChecked: true })
     })
   }
 

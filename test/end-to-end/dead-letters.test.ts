@@ -87,7 +87,7 @@ describe('dead letters', function () {
       'catenary-reason': "can't handle two"
     })
     expect(await dead.pipelines()).to.deep.equal(['orders.workers'])
-    expect(await dead.pipeline('orders.workers').verify()).to.include({ blocks: 3 })
+    expect(await dead.pipeline('orders.workers').verify()).to.include({ records: 3 })
   })
 
   it('are copied for groups whose names look like those of internal streams, which the console lists', async () => {

@@ -147,7 +147,7 @@ describe('an erasure in the source of a pipeline', function () {
     await stranger.forward(signal)
     const [erasure] = await target.erasures.list()
     expect(erasure!.dueAt - erasure!.requestedAt).to.equal(DELAY_MS * 1000)
-    expect(erasure).to.include({ by: other.peerId, blocks: 1 })
+    expect(erasure).to.include({ by: other.peerId, records: 1 })
   })
 
   it('is forwarded by a pipeline that ends immediately, because its source is locked and copied', async () => {

@@ -57,10 +57,13 @@ describe('the commands of groups and pipelines', () => {
     expect((await catenary(['group', 'reset', 'jobs', 'workers', '--to', '100', '--dry-run'])).stderr).to.match(
       /^catenary: InvalidArgument: .*height 100/
     )
-    const { timestamp } = JSON.parse((await catenary(['read', 'jobs', '--from', '2', '--json'])).stdout) as {
-      readonly timestamp: number
+    const { time } = JSON.parse((await catenary(['read', 'jobs', '--from', '2', '--json'])).stdout) as {
+      readonly time: string
     }
-    expect(await reset('--to', String(timestamp + 1000), '--dry-run')).to.include({ from: 3, to: 3 })
+    expect(await reset('--to', new Date(Date.parse(time) + 1).toISOString(), '--dry-run')).to.include({
+      from: 3,
+      to: 3
+    })
     expect(await reset('--to', '24h')).to.include({ from: 3, to: 0, moved: true })
     expect(JSON.parse((await catenary(['group', 'create', 'jobs', 'since', '--from', '24h', '--json'])).stdout)).to
       .include({ next: 0, order: 'any' })
@@ -75,7 +78,7 @@ describe('the commands of groups and pipelines', () => {
     )
     expect((await catenary(['group', 'resume', 'jobs', 'workers'])).code).to.equal(0)
     expect((await catenary(['consume', 'jobs', ...order, '--limit', '1', '--json'])).stdout).to.match(
-      /"height":1,.*"deliveries":1,"fence":\d+,"key":"b"/
+      /"deliveries":1,"fence":\d+,"height":1,.*"key":"b"/
     )
   })
 
@@ -99,7 +102,7 @@ describe('the commands of groups and pipelines', () => {
     const deadLetters = (await catenary(['group', 'dead-letters', ...group])).stdout.split('\n')
     expect(deadLetters[0]).to.match(/^0 1 b[a-z2-7]{52}\.[a-z2-7]{53} not one$/)
     expect(deadLetters[1]).to.match(/^1 1 .* not two$/)
-    expect((await catenary(['group', 'info', ...group])).stdout).to.match(/lag +0 blocks/).and.match(/dead letters +2/)
+    expect((await catenary(['group', 'info', ...group])).stdout).to.match(/lag +0 records/).and.match(/dead letters +2/)
     expect(await catenary(['group', 'retry', ...group])).to.include({ code: 2 }).and.to.have.property('stderr').that
       .contains('--all')
     expect(await catenary(['group', 'retry', ...group, 'x'])).to.include({ code: 2 }).and.to.have.property('stderr')

@@ -273,7 +273,7 @@ describe('a consumer group', () => {
 
     expect(await group.retry([0]).catch((err: unknown) => err)).to.be.instanceOf(InvalidArgumentError).with.property(
       'message'
-    ).that.contains('block 0')
+    ).that.contains('record 0')
     await group.skip([])
     await group.retry([3])
     expect(await group.info()).to.include({ deadLetters: 1, lagRecords: 1, floor: 3 }).and.to.have.property('oldestMs')
@@ -374,7 +374,7 @@ describe('a consumer group', () => {
     await delivery.nack({ delayMs: 0 })
     expect(await delivery.ack().catch((err: unknown) => err)).to.be.instanceOf(InvalidArgumentError).with.property(
       'message'
-    ).that.contains('block 0')
+    ).that.contains('record 0')
     await delivery.nack()
     await group.close()
   })

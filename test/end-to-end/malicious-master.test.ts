@@ -294,7 +294,7 @@ describe('a malicious master', () => {
       await whole.pipe(target, { name: 'copy', map, ...quiet() })
 
       expect(await verdictsOf(options => target.stream(options))).to.have.members([...GENUINE, 'other partition'])
-      expect(await target.pipeline('copy').verify({ map, authors })).to.include({ blocks: 4, leftOut: 18 })
+      expect(await target.pipeline('copy').verify({ map, authors })).to.include({ records: 4, leftOut: 18 })
     })
   })
 

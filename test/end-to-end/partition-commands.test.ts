@@ -209,7 +209,7 @@ describe('the commands, for a stream with partitions', () => {
     const consuming = run(`consume jobs --group workers --from start --max-deliveries 1 --exec '${script}'`, {
       interrupt: stop.signal
     })
-    await eventually('all is handled', async () => /lag +0 blocks/.test((await run('group info jobs workers')).stdout))
+    await eventually('all is handled', async () => /lag +0 records/.test((await run('group info jobs workers')).stdout))
     stop.abort(new ClosedError('interrupted'))
     await consuming
 

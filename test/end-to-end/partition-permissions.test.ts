@@ -55,7 +55,7 @@ describe('partitions in a closed cluster', () => {
     await source.pipe(target, { name: 'copy' })
 
     expect(await valuesOf(target)).to.deep.equal(['old', 'new'])
-    expect(await target.pipeline('copy').verify()).to.include({ blocks: 2 })
+    expect(await target.pipeline('copy').verify()).to.include({ records: 2 })
     expect(await failureOf(source.pipe(target, { name: 'other' }))).to.be.instanceOf(NotAllowedError)
   })
 

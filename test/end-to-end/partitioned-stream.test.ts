@@ -565,7 +565,7 @@ describe('a stream with partitions', () => {
       await piping
 
       expect(byKey(await collect(target.stream()))).to.deep.equal(byKey(records(0, 400)))
-      expect(await target.pipeline('mapped').verify({ map })).to.include({ blocks: 400, isMapChecked: true })
+      expect(await target.pipeline('mapped').verify({ map })).to.include({ records: 400, isMapChecked: true })
       expect(await failureOf(grow(target, 3))).to.be.instanceOf(InvalidArgumentError)
       await target.pipeline('mapped').delete()
       await grow(target, 3)
@@ -579,7 +579,7 @@ describe('a stream with partitions', () => {
       const [reads, writes] = [await admin.openStream(source.name), await admin.openStream(target.name)]
       await reads.pipe(writes, { name: 'copy' })
 
-      expect(await target.pipeline('copy').verify()).to.include({ blocks: 20, leftOut: 0 })
+      expect(await target.pipeline('copy').verify()).to.include({ records: 20, leftOut: 0 })
       expect((await failureOf(reads.pipe(writes, { name: 'copy@1' }))).message).to.contain('copy@1 is reserved')
     })
 

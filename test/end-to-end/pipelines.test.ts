@@ -286,7 +286,7 @@ describe('a pipeline', () => {
     await write(source, 10, 15)
     await begun
     expect(await target.pipeline('late').verify({ map: ({ data }) => data })).to.deep.equal({
-      blocks: 5,
+      records: 5,
       leftOut: 0,
       notCheckable: 0,
       ofLostRecords: 0,

@@ -183,7 +183,7 @@ describe('a refused command', () => {
     const stream = await create('larger-first')
     await stream.partitions[0]!.alter({ recordBytesMax: 2 * 1024 * 1024 })
 
-    expect((await run('stream info larger-first')).stdout).to.contain('partition 1 differs: block size default')
+    expect((await run('stream info larger-first')).stdout).to.contain('partition 1 differs: record size default')
   })
 
   it("is one that would compact records that were written while the stream wasn't erasable", async () => {

@@ -610,7 +610,7 @@ describe('a share group', () => {
       return await owner.createStream(name, { content: 'records', segmentBytes: 65_536 })
     }
 
-    for (const [what, quota] of [['streams', { streams: 1 }], ['room', { diskSpaceBytes: 2 ** 20 }]] as const) {
+    for (const [what, quota] of [['streams', { streams: 1 }], ['disk space', { diskSpaceBytes: 2 ** 20 }]] as const) {
       it(`tells a member that it doesn't fit into its topic's quota of ${what}`, async () => {
         const { name } = await topicWithQuota(`few-${what}`, quota)
         const { errorCode, errorMessage } = await heartbeat(await site.coordinator(name), name)

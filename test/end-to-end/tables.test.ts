@@ -219,7 +219,7 @@ describe('keys', () => {
       await table.put('', '')
 
       const apple = await table.get('apple', { proof: true })
-      expect(apple!.toJSON()).to.deep.include({ token, value: '4', headers: [{ name: 'by', value: 'ada' }] })
+      expect(apple!.toJSON()).to.deep.include({ token, json: 4, headers: [['by', 'ada']] })
       expect((await verifyProof(apple!.proof, verifySignature)).records.map(block => block.token)).to.deep.equal([
         token
       ])

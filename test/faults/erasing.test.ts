@@ -59,7 +59,7 @@ describe('erased data', () => {
     const { height, dueAt, requestedAt } = (await stream.erase([secrets[0]!.token], { reference: 'TICKET-9' }))[0]!
     expect(dueAt - requestedAt).to.equal(24 * 3_600_000_000)
     await stream.erasures.cancel(height)
-    expect((await stream.erasures.list())[0]).to.deep.include({ reference: 'TICKET-9', blocks: 1, ranges: [] })
+    expect((await stream.erasures.list())[0]).to.deep.include({ reference: 'TICKET-9', records: 1, ranges: [] })
     expect(Buffer.from((await stream.fetch(secrets[0]!.token)).data).toString()).to.equal(`${MARKER} 1`)
 
     expect(await failureOf(stream.erase([1_000_000]))).to.be.instanceOf(NotErasableError)

@@ -122,7 +122,7 @@ describe('a pipeline that is killed, and whose nodes are killed', () => {
       async () => (await pipeline.info()).upTo === (await source.tail()).end
     )
     expect(await pipeline.verify({ map })).to.deep.equal({
-      blocks: blocks.length,
+      records: blocks.length,
       leftOut: BLOCKS - blocks.length,
       notCheckable: 0,
       ofLostRecords: 0,

@@ -98,8 +98,8 @@ describe('a restore of a whole cluster', () => {
     await trimmed.trim({ before: (await trimmed.info()).segments[1]!.baseHeight })
     await trimmed.lock()
     const kept = await collect(trimmed.frames())
-    const { entries: blocks, bytes } = await trimmed.size()
-    expect(blocks).to.equal(kept.at(-1)!.to - kept[0]!.from)
+    const { entries, bytes } = await trimmed.size()
+    expect(entries).to.equal(kept.at(-1)!.to - kept[0]!.from)
     const frames = kept.flatMap(({ frames }) => frames)
     expect(bytes).to.equal(
       frames.filter(frame => frame.kind !== BlockKind.seal || frame === frames.at(-1))
@@ -133,7 +133,7 @@ describe('a restore of a whole cluster', () => {
       'restored 3 streams'
     ])
     const after = await listed()
-    expect(after[2]).to.include({ name: 'trimmed', state: 'locked', blocks, bytes })
+    expect(after[2]).to.include({ name: 'trimmed', state: 'locked', entries, bytes })
     // each partition has got a recovery's seal, and perhaps a block of producers
     expect(after[0]!.entries! - before[0]!.entries!).to.be.within(3, 6)
   })

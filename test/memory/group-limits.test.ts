@@ -262,7 +262,7 @@ describe('a group at its limits', () => {
     expect(needsSource(state)).to.equal(false)
     begin(1_100_000)
     has({ type: 'credit', session: A, blocks: 1 })
-    expect(whyFull(state)).to.match(/^1100000 blocks/)
+    expect(whyFull(state)).to.match(/^1100000 records/)
   })
 
   it('does work for a message in proportion to its size, however many blocks are held', () => {

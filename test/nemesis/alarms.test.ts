@@ -32,7 +32,7 @@ describe("the nemesis's alert rules", () => {
 
   it('fire once a series with the right label has been too high without interruption', () => {
     const shards = (count: number): string =>
-      `catenary_copies{state="sealed"} 9\ncatenary_shards{state="quarantined"} ${count}\n`
+      `catenary_copies{state="sealed"} 9\ncatenary_copies{state="quarantined"} ${count}\n`
     const firing = [[0, 1], [4, 0], [5, 1], [9, 1], [10, 1]].map(([minutes, count]) =>
       rules.firing(shards(count!), minutes! * MINUTE_MS)
     )

@@ -279,7 +279,7 @@ describe('the file of a cluster', () => {
         json.nodes.pop()
         json.nodes.shift()
       })
-    ).to.contain('a copy of the genesis')
+    ).to.contain('one of the first nodes')
     expect(
       await refusal(json => {
         json.nodes.push({ ...json.nodes[0] })

@@ -211,7 +211,7 @@ describe('the master of a stream of records', () => {
 
     expect(err).to.be.instanceOf(MalformedRecordError).with.property(
       'message',
-      'Malformed record: block 1 of the frame: attributes 0x74 that are not known'
+      'Malformed record: record 1 of the batch: attributes 0x74 that are not known'
     )
     expect(appended).to.equal(0)
   })

@@ -189,7 +189,7 @@ export const CALL_EXAMPLES: Record<string, Record<string, { readonly request?: u
         answer: [{
           height: 9,
           ranges: [{ from: 3, to: 4 }, { from: 300, to: 2 ** 33 }],
-          blocks: 2 ** 33,
+          records: 2 ** 33,
           by: somePeer(1),
           reference: 'TICKET-9',
           requestedAt: 1_700_000_000_000_000,
@@ -198,7 +198,7 @@ export const CALL_EXAMPLES: Record<string, Record<string, { readonly request?: u
         }, {
           height: 10,
           ranges: [],
-          blocks: 1,
+          records: 1,
           by: somePeer(1),
           reference: '',
           requestedAt: 1,

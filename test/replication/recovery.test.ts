@@ -190,8 +190,8 @@ describe('a recovery', () => {
           [{ skip: 2 ** 52 }, InvalidArgumentError, 'limit'],
           [{ skip: -1e9 }, InvalidArgumentError, 'skip'],
           [{ frames: stream.frames.slice(1) }, BrokenChainError, 'height 40'],
-          [{ receipt: await other.receipt() }, InvalidCertificateError, 'remaining blocks'],
-          [{ receipt, frames: [] }, InvalidCertificateError, 'remaining blocks']
+          [{ receipt: await other.receipt() }, InvalidCertificateError, 'remaining records'],
+          [{ receipt, frames: [] }, InvalidCertificateError, 'remaining records']
         ] as const
       ) {
         const failure = await failureOf(sealByRecovery(stream.recoveryRequest(change)))

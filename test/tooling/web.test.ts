@@ -36,9 +36,9 @@ const program = (file: string, forged: string): string => `
   const refused = call => { try { call() } catch (err) { return err.name } }
   const verify = async text => await verifyProofFile(new TextEncoder().encode(text), verifyWithWebCrypto)
   const outcome = async () => {
-    const { stream, blocks } = await verify(${JSON.stringify(file)})
+    const { stream, records } = await verify(${JSON.stringify(file)})
     const refusal = await verify(${JSON.stringify(forged)}).catch(err => err.message)
-    return { stream, texts: blocks.map(({ data }) => new TextDecoder().decode(data)), refusal, client: refused(() => overLibp2p(strangers, {})), node: typeof process + typeof Buffer }
+    return { stream, texts: records.map(({ data }) => new TextDecoder().decode(data)), refusal, client: refused(() => overLibp2p(strangers, {})), node: typeof process + typeof Buffer }
   }
   outcome().catch(err => ({ failed: String(err) })).then(result => { tell(JSON.stringify(result)) })
 `
@@ -198,7 +198,7 @@ describe('the library without Node.js', () => {
         const stream = await (await openArchive(location.origin + '/logs')).openStream('${stream.stream}')
         const blocks = []
         for await (const block of stream.stream({ from: 39, limit: 2 })) blocks.push(block)
-        return { texts: blocks.map(block => block.text()), proven: (await stream.prove(blocks[1].token)).from, to: (await stream.verify()).to }
+        return { texts: records.map(block => block.text()), proven: (await stream.prove(blocks[1].token)).from, to: (await stream.verify()).to }
       }
       outcome().catch(err => ({ failed: String(err) })).then(result => { tell(JSON.stringify(result)) })
     `)
@@ -259,7 +259,7 @@ describe('the library without Node.js', () => {
       export { openArchive } from 'catenary/archive'
 
       export const text = async (file: Uint8Array): Promise<string[]> =>
-        (await verifyProofFile(file, verifyWithWebCrypto)).blocks.map(({ data }) => new TextDecoder().decode(data))
+        (await verifyProofFile(file, verifyWithWebCrypto)).records.map(({ data }) => new TextDecoder().decode(data))
       export const client = (...own: Parameters<typeof overLibp2p>): Client => new Client(overLibp2p(...own), { peers: [] })
       export const value: Uint8Array = decodeRecord(new Uint8Array(3)).value!
       // @ts-expect-error there is no Buffer here

@@ -186,7 +186,7 @@ export async function verifyMajority (
   // do these checks before verifying a signature: an invalid certificate then costs no curve arithmetic
   for (const { peerId, incarnation, signature } of signatures) {
     if (!shards.some(shard => shard.peerId === peerId && shard.incarnation === incarnation)) {
-      throw new InvalidCertificateError(`${peerId} (${incarnation}) is not a shard of ${segment}`)
+      throw new InvalidCertificateError(`${peerId} (${incarnation}) has no copy of ${segment}`)
     }
     if (signers.has(peerId)) {
       throw new InvalidCertificateError(`${peerId} signed twice`)
@@ -199,7 +199,7 @@ export async function verifyMajority (
     signers.add(peerId)
   }
   if (signers.size < majority(shards.length)) {
-    throw new InvalidCertificateError(`${signers.size} of ${shards.length} shards are no majority`)
+    throw new InvalidCertificateError(`${signers.size} of ${shards.length} copies are no majority`)
   }
 
   for (const { peerId, incarnation, signature } of signatures) {

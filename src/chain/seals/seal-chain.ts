@@ -137,7 +137,7 @@ export async function verifySkip (
   }
   if (!allowsSkip(known.descriptor, sealed.descriptor, seal.certificate)) {
     throw new InvalidCertificateError(
-      `no majority of the shards of segment ${number} has signed the seal of segment ${sealed.descriptor.number}`
+      `no majority of the copies of segment ${number} has signed the seal of segment ${sealed.descriptor.number}`
     )
   }
 
@@ -184,7 +184,7 @@ async function verifyRecovery (
 
   const { receipt, cut } = recovery
   if (receipt.stream !== stream || receipt.segment !== segment || receipt.recovered === true) {
-    throw new InvalidCertificateError(`the recovery's receipt is not one of the shards of segment ${segment}`)
+    throw new InvalidCertificateError(`the recovery's receipt is not from the copies of segment ${segment}`)
   }
   if (receipt.end > cut || receipt.end <= descriptor.baseHeight) {
     throw new InvalidCertificateError(

@@ -1,5 +1,5 @@
 import { LARGE_BLOCK_BYTES_MAX } from '../../chain/index.js'
-import { blockBytesMaxOf } from '../../client/write/frame-size.js'
+import { recordBytesMaxOf } from '../../client/write/frame-size.js'
 import { resolve } from 'node:path'
 import {
   AckTimeoutError,
@@ -180,7 +180,7 @@ async function append (client: Client, options: AppendArguments, terminal: Termi
   // A new id would contradict a record's signature, and the count of the list that the record has begun.
   const fromEncoded = (data: Uint8Array): Uint8Array => options.id == null ? data : copiedRecord(data)
   const toData = options.encoded === true ? fromEncoded : recordMaker(settings, options)
-  const input = inputOf(sources, options, blockBytesMaxOf(settings), interrupt, output)
+  const input = inputOf(sources, options, recordBytesMaxOf(settings), interrupt, output)
   if (options.id != null) {
     await appendWithIds(stream, input.blocks(), { ...options, id: options.id, toData }, interrupt, output)
     return

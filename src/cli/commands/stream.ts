@@ -245,20 +245,20 @@ async function trimStream (
   }
   const place = await stream.positionOf(before, { allowTrimmed: true, signal })
   const heights = typeof place === 'string' ? parseHeights(place)! : [place]
-  const deleted = { segments: 0, blocks: 0 }
+  const deleted = { segments: 0, entries: 0 }
   for (const [index, partition] of stream.partitions.entries()) {
     const height = heights[index] ?? 0
     const { segments } = await partition.info({ signal })
     const { end } = await partition.tail({ signal })
     const kept = height >= end ? segments.length : segments.findLastIndex(({ baseHeight }) => baseHeight <= height)
     deleted.segments += Math.max(0, kept)
-    deleted.blocks += Math.max(0, (segments[kept]?.baseHeight ?? end) - segments[0]!.baseHeight)
+    deleted.entries += Math.max(0, (segments[kept]?.baseHeight ?? end) - segments[0]!.baseHeight)
   }
   const from = before instanceof Date ? describeTime(before) : placeWords(place)
-  if (deleted.blocks > 0) {
+  if (deleted.entries > 0) {
     output.note(
       `${stream.name} keeps all records since ${from}. Earlier ones are deleted permanently: ${
-        formatCount(deleted.blocks, 'entry', 'entries')
+        formatCount(deleted.entries, 'entry', 'entries')
       } in ${formatCount(deleted.segments, 'segment')}, at most ${
         formatSize(deleted.segments * stream.settings.segmentBytes)
       } per copy`

@@ -26,7 +26,7 @@ import { PRODUCER_NAME_MAX } from '../../chain/pb/options.pb.js'
 import { closeLimit } from '../closing.js'
 import { CALL_OPTIONS } from '../options.js'
 import { transientBytesFor } from '../write/record-input.js'
-import { blockBytesMaxOf } from '../write/frame-size.js'
+import { recordBytesMaxOf } from '../write/frame-size.js'
 import { FLUSH_OPTIONS, resolveWriterOptions } from '../write/write-options.js'
 import { sinkInto } from '../write/writer.js'
 import { partitionOfKey, partitionOfRecord, partitionOfSequence } from '../../chain/records/partitioner.js'
@@ -163,7 +163,7 @@ export class StreamWriter<Data = RecordInput> {
     this.#onAck = options?.onAck
     this.#toBytes = transientBytesFor(settings.content)
     this.#hasKeys = settings.content === 'records'
-    this.#recordBytesMax = blockBytesMaxOf(settings)
+    this.#recordBytesMax = recordBytesMaxOf(settings)
     this.#first = partitionOfKey(fromText(this.name), PARTITIONS_MAX)
     this.#ending = new AnySignal()
     this.#sequence = lastSequence
@@ -389,7 +389,7 @@ export class StreamWriter<Data = RecordInput> {
     const data = this.#options.sign === true ? stamped(plain, this.#partitions.context) : plain
     this.#checkOpen()
     if (data.length > this.#recordBytesMax) {
-      this.#recordBytesMax = blockBytesMaxOf(this.#partitions.first.settings) // The stream's limit may have been raised.
+      this.#recordBytesMax = recordBytesMaxOf(this.#partitions.first.settings) // The stream's limit may have been raised.
     }
     if (data.length > this.#recordBytesMax) {
       throw new TooLargeError('A record', data.length, this.#recordBytesMax)

@@ -31,7 +31,7 @@ export function recordBytesMax (batchBytesMax: number): number {
 }
 
 /** Returns the maximum data size of a block in a stream with these settings. */
-export function blockBytesMaxOf (settings: Settings): number {
+export function recordBytesMaxOf (settings: Settings): number {
   const inFrames = recordBytesMax(batchBytesMax({ capacity: settings.segmentBytes, settings }))
 
   return Math.max(inFrames, largeBytesMaxOf(settings))

@@ -118,7 +118,7 @@ export function healthOf ({ values, everyMs }: Series): Health {
     awayMs: run('members:no').length * everyMs,
     copying: copying && {
       ...copying,
-      leftBytes: copies === 0 ? undefined : copying.left * grown('copied_bytes_total', copyingMs) / copies
+      leftBytes: copies === 0 ? undefined : copying.left * grown('repaired_bytes_total', copyingMs) / copies
     },
     scrubbing: progress('scrub_pending')
   }

@@ -197,8 +197,8 @@ describe("the console's page", () => {
     const locked = (holders: string[], isArchived: boolean): StreamRow =>
       withFacts(row, { ...facts, open: undefined, locked: { end: 9, nodes: holders, isArchived } }, nodes)
 
-    expect(sizeAt({ number: 4, end: 8e9 + 3, bytes: 40 })).to.deep.equal({ blocks: 203, bytes: 5_030 })
-    expect(sizeAt({ number: 5, end: 9e9, bytes: 0 })).to.deep.equal({ blocks: 200, bytes: 5_000 })
+    expect(sizeAt({ number: 4, end: 8e9 + 3, bytes: 40 })).to.deep.equal({ entries: 203, bytes: 5_030 })
+    expect(sizeAt({ number: 5, end: 9e9, bytes: 0 })).to.deep.equal({ entries: 200, bytes: 5_000 })
     expect(locked(['a', 'gone', 'b'], false)).to.deep.include({ end: 9, wanted: 2, copies: { a: 'copy', b: 'copy' } })
     expect(problemsIn(nodes, [locked(['a', 'b'], false), locked(['a'], true)], [])).to.deep.equal([])
   })

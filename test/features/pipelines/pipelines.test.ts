@@ -95,7 +95,7 @@ describe('a pipeline that is stopped, or can not write', () => {
     await records.append({ value: 'London' })
     const failure = await rejection(records.pipe(bytes, { name: 'p', map: ({ data }) => data }))
 
-    expect(failure.message).to.contain('return block.bytes()')
+    expect(failure.message).to.contain('return record.bytes()')
   })
 
   it('does not count blocks as done whose writing was never acknowledged', async () => {

@@ -39,7 +39,7 @@ import { recordOrigin, openOrCreate, openPipelineStream } from '../../pipelines/
 import { bytesFor } from '../../../client/write/record-input.js'
 import { copiedHeaders } from '../../../client/write/copied-record.js'
 import { DEADLINE_MS } from '../../../client/write/write-options.js'
-import { blockBytesMaxOf } from '../../../client/write/frame-size.js'
+import { recordBytesMaxOf } from '../../../client/write/frame-size.js'
 import { lastSequenceOf, SequenceWriter } from '../../../client/write/sequence-writer.js'
 import { GROUP } from '../protocol/calls.js'
 import { deadLetterWriterName } from './dead-letter-writer-name.js'
@@ -450,7 +450,7 @@ export class DeadLetters {
       // token with which the original block can be fetched.
       return toBytes({ headers: added })
     }
-    const fits = (): boolean => bytes <= blockBytesMaxOf(this.#target.settings)
+    const fits = (): boolean => bytes <= recordBytesMaxOf(this.#target.settings)
     if (!fits()) {
       await this.#target.info({ signal }) // The target's size limit may have been raised.
     }

@@ -2,7 +2,7 @@
 import { TooLargeError } from '../../../base/errors.js'
 import { padded } from '../../../chain/frames/frame-layout.js'
 import { FRAME_BLOCKS_MAX, FRAME_HEADER_BYTES, batchBytesMax, LARGE_BLOCK_BYTES_MAX } from '../../../chain/index.js'
-import { blockBytesMaxOf } from '../../../client/write/frame-size.js'
+import { recordBytesMaxOf } from '../../../client/write/frame-size.js'
 import { bytesInFrame } from '../../../client/write/shared-frame.js'
 import { HttpError } from '../problem.js'
 import type { Settings } from '../../../chain/index.js'
@@ -15,7 +15,7 @@ export class RequestSize {
   #bytes = FRAME_HEADER_BYTES
 
   constructor (settings: Settings) {
-    this.#recordBytesMax = blockBytesMaxOf(settings)
+    this.#recordBytesMax = recordBytesMaxOf(settings)
     this.#bytesMax = batchBytesMax({ capacity: settings.segmentBytes, settings })
   }
 

@@ -3,7 +3,7 @@ import { withDeadline } from '../../../base/deadline.js'
 import { DeadlineError } from '../../../base/errors.js'
 import { inParallel } from '../../../base/in-parallel.js'
 import { idToHash, LARGE_BLOCK_BYTES_MAX } from '../../../chain/index.js'
-import { blockBytesMaxOf } from '../../../client/write/frame-size.js'
+import { recordBytesMaxOf } from '../../../client/write/frame-size.js'
 import { ARCHIVE_CONFIGS, checkArchiveConfigs, setArchiveConfigs, withArchiveConfigs } from './archive-configs.js'
 import { CONFIG_TYPE, itemsOf, RESOURCE, TOPIC_CONFIGS } from '../topics/config-definitions.js'
 import { distinct, repeatedKeys } from '../wire/distinct.js'
@@ -375,7 +375,7 @@ export class ConfigAdmin {
     // A stream's limit for the size of blocks can never be lowered again. So the limit is only raised when necessary,
     // which is when the new `max.message.bytes` exceeds it.
     const needsLargerBlocks = named.includes('max.message.bytes') &&
-      Number(configs.get('max.message.bytes')) > blockBytesMaxOf((await partition()).settings)
+      Number(configs.get('max.message.bytes')) > recordBytesMaxOf((await partition()).settings)
     const settings = {
       ...isNamed(RETENTION_CONFIGS) ? { retention } : {},
       ...isNamed(COMPACT_CONFIGS) ? { compact } : {},

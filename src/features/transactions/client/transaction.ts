@@ -1,4 +1,4 @@
-import { blockBytesMaxOf } from '../../../client/write/frame-size.js'
+import { recordBytesMaxOf } from '../../../client/write/frame-size.js'
 import { InvalidArgumentError, TooLargeError } from '../../../base/errors.js'
 import { flag, Options, shown } from '../../../base/options.js'
 import {
@@ -109,7 +109,7 @@ export class Transaction {
       throw new InvalidArgumentError(NO_IDS_IN_TRANSACTIONS)
     }
     if (bytes.length > BLOCK_BYTES_MAX && bytes.length > largeBytesMaxOf(settings)) {
-      throw new TooLargeError('A record of a transaction', bytes.length, blockBytesMaxOf(settings))
+      throw new TooLargeError('A record of a transaction', bytes.length, recordBytesMaxOf(settings))
     }
     const largestBytes = Math.max(this.#largestBytes, bytes.length)
     const counted = commitBytesOf(this.#bytes + bytes.length, largestBytes)

@@ -128,7 +128,7 @@ describe('an archive without a cluster', () => {
       to: 126,
       segments: 6,
       certificates: 6,
-      blocks: { data: 120, seal: 6, producers: 0 },
+      entries: { data: 120, seal: 6, producers: 0 },
       token: tokenAt(124)
     })
     await expectFailure(stream.prove({ height: 126 }), RecordNotFoundError)
@@ -308,7 +308,7 @@ describe('an archive without a cluster', () => {
     await writePages(forged.seals)
     await upload(store, forged, 0)
 
-    await expectFailure(open(), ArchiveDamagedError, 'is not a copy')
+    await expectFailure(open(), ArchiveDamagedError, 'has no copy')
   })
 
   it('continues after a recovery, and not in the history that this has cut off', async () => {

@@ -251,7 +251,12 @@ function expectModels (described: Contents['cluster'], models: ReadonlyMap<strin
   expect(described).to.nested.include({ 'ids of records[0].repeated': true, 'ids of records[1].repeated': true })
   expect(described['records by header']).to.equal('0 4 8 12 20 24 28 32 40 44 48 52 60 64')
   expect(described).to.nested.include({ 'HTTP writers[0].repeated': 'true', 'HTTP writers[1].status': 204 })
-  expect(described['HTTP records']).to.include({ text: 'notenote' })
+  expect(described).to.nested.include({
+    'HTTP records[0].text': 'note',
+    'HTTP records[1].text': 'note',
+    'HTTP records[2].text': 'first note',
+    'HTTP records[2].closed': 'true'
+  })
 }
 
 async function describeAll<A extends unknown[]> (

@@ -329,6 +329,24 @@ describe('a key at a path of its own', () => {
     expect([await textOf(path), await textOf(other)]).to.deep.equal(['[1,2,3]', '[5]'])
   })
 
+  it('refuses an Idempotency-Key that a request with the same values and another effect has used', async () => {
+    const [, path] = await create()
+    const answers = [
+      await http.put(path, undefined, withId('a')),
+      await http.post(path, undefined, { ...withId('a'), ...CLOSE }),
+      await http.post(path, 'null', withId('a')),
+      await http.put(path, undefined, { ...withId('a'), 'stream-ttl': 60 }),
+      await http.post(path, '1', withId('b')),
+      await http.post(path, '1', { ...withId('b'), ...CLOSE }),
+      await http.post(path, '1', { ...withId('b'), 'stream-seq': '1' }),
+      await http.post(path, '1', { ...withId('b'), ...TEXT }),
+      await http.post(path, '1', withId('b'))
+    ]
+
+    expect([statusesOf(answers), await textOf(path)])
+      .to.deep.equal([[201, 422, 422, 422, 204, 422, 422, 422, 204], '[1]'])
+  })
+
   it("doesn't let the repeat of a DELETE with an Idempotency-Key delete its successor", async () => {
     const [, path] = await create()
     await http.put(path, '1')
@@ -509,6 +527,23 @@ describe('a key at a path of its own', () => {
       await user.post(path, '2', producer(0, 5))
 
       expect([(await http.post(path, '3', producer(1))).status, await textOf(path)]).to.deep.equal([200, '[1,2,3]'])
+    })
+
+    it("doesn't charge one user for the search for the producer of another", async () => {
+      const [stream, path] = await create({ keyIndex: true })
+      const grant = { rights: ['append'], streams: stream.name } as const
+      const user = await userWith({ ...grant, quota: { bytesPerSecond: 5_000 } })
+      const other = await userWith(grant)
+      await other.put(path, `"${'x'.repeat(900_000)}"`)
+      const statuses = new Set<number>()
+      // The requests of both users wait together while the first one is appended.
+      for (const round of range(8)) {
+        const own = range(6).map(async () => await user.post(path, '1'))
+        const answers = await Promise.all([...own, other.post(path, '2', producer(0, 0, `${round}`))])
+        statusesOf(answers).forEach(status => statuses.add(status))
+      }
+
+      expect([...statuses]).to.have.members([200, 204])
     })
 
     it('counts its values, and the record that a HEAD has to load', async () => {

@@ -3,7 +3,7 @@ import { JSON_TYPE } from '../../../chain/records/media-type.js'
 import { formatOffset } from '../format/offset.js'
 import { CURL_ADVICE } from '../write/intake.js'
 import { needsRenewal } from './key-state.js'
-import type { StreamId } from '../../../chain/index.js'
+import type { Height, StreamId } from '../../../chain/index.js'
 import type { ResponseHeaders } from '../problem.js'
 import type { ProducerHeaders, WriteHeaders } from '../write/write-headers.js'
 import type { KeyState, KeyTraits } from './key-state.js'
@@ -51,6 +51,25 @@ export function judgeRequest (request: KeyRequest, circumstances: KeyCircumstanc
   }
 
   return request.kind === 'delete' ? { status: 204, next: 'deleted' } : judgeAppend(request, state, circumstances)
+}
+
+/**
+ * Returns true if a request can be the one that has written a state. A master compares a repeat without its state.
+ *
+ * @param from - the height of the first record that was written together with the state
+ */
+export function hasLeft (request: KeyRequest, state: KeyState, from: Height): boolean {
+  const { kind, values, headers: { mediaType, seq = state.seq, closes = false } } = request
+  const hasValues = state.end > state.height
+  if (hasValues !== (values.length > 0) || (kind === 'create') !== (state.created === from)) {
+    return false
+  }
+  if (kind === 'create') {
+    return judgeCreation(request, state).reason == null
+  }
+  const hasSameType = !hasValues || request.hasEnvelopes || mediaType === state.mediaType
+
+  return hasSameType && closes === state.isClosed && seq === state.seq
 }
 
 /** Returns the headers that report a key's end, and whether it is closed. */

@@ -4,11 +4,12 @@
  * again. It only answers a request once that condition or a new search has confirmed the state.
  */
 import { BusyError, KeyConflictError } from '../../../base/errors.js'
-import { statusOf } from '../problem.js'
+import { HttpError, statusOf } from '../problem.js'
 import { WAIT_MS } from '../runtime.js'
 import { appendForClient } from '../write/list-appends.js'
 import { KeyPace } from './key-pace.js'
 import { blocksWith, planRequests } from './key-plan.js'
+import { hasLeft } from './key-rules.js'
 import { placedState, unlessExpired } from './key-state.js'
 import { KnownKey } from './known-key.js'
 import type { Clock } from '../../../base/clock.js'
@@ -22,6 +23,8 @@ import type { ServedKey } from './served-key.js'
 
 /** A condition that always fails. A master recognizes a repeated id first. */
 const NEVER = { ifHeight: Number.MAX_SAFE_INTEGER }
+const OTHER_REQUEST =
+  'Nothing was changed, because an earlier request with this Idempotency-Key had another method or other headers. Its records are in the key. Give each request an Idempotency-Key of its own'
 
 export interface KeyWrite extends KeyRequest {
   readonly key: ServedKey
@@ -114,9 +117,10 @@ export class KeyWriter {
     if (mustRead) {
       await this.#refresh(first.key)
     }
-    const producers = new Set(writes.flatMap(({ headers }) => headers.producer?.name ?? []))
+    const ofProducers = writes.filter(({ headers }) => headers.producer != null)
+    const producers = new Map(ofProducers.map(({ headers, key }) => [headers.producer!.name, key]))
     if (producers.size > 0) {
-      await known.findProducers(first.key, producers)
+      await known.findProducers(producers)
     }
     const nowMs = this.#clock.nowMicros() / 1000
     const steps = planRequests(writes, first.key, known, nowMs)
@@ -180,6 +184,10 @@ export class KeyWriter {
     }
     const height = result.height + blocks.length - 1
     const found = await write.key.findStateAt(height)
+    if (found?.state != null && !hasLeft(write, found.state, result.height)) {
+      this.#refuse(write, new HttpError(422, OTHER_REQUEST))
+      return 'answered'
+    }
     const verdict = { status: write.kind === 'create' ? 200 : 204, headers: { 'catenary-repeated': 'true' } }
     this.#settle(write, { verdict, state: found?.state, token: found?.token })
 

@@ -53,8 +53,12 @@ export class KnownKey {
     this.advance(latest)
   }
 
-  /** Searches for the last requests of the producers that aren't known yet. */
-  async findProducers (key: ServedKey, names: ReadonlySet<string>): Promise<void> {
+  /**
+   * Searches for the last requests of the producers that aren't known yet.
+   *
+   * @param keys - by the name of each producer, the key as its own client has opened it, who pays for the search
+   */
+  async findProducers (keys: ReadonlyMap<string, ServedKey>): Promise<void> {
     const { state, producers } = this
     if (state == null) {
       return
@@ -62,9 +66,9 @@ export class KnownKey {
     if (producers.size > PRODUCERS_MAX) {
       producers.clear()
     }
-    const unknown = [...names].filter(name => !producers.has(name))
-    const found = await Promise.all(unknown.map(async name => await key.findProducer(name, state)))
-    for (const [index, name] of unknown.entries()) {
+    const unknown = [...keys].filter(([name]) => !producers.has(name))
+    const found = await Promise.all(unknown.map(async ([name, key]) => await key.findProducer(name, state)))
+    for (const [index, [name]] of unknown.entries()) {
       producers.set(name, found[index])
     }
   }

@@ -62,7 +62,8 @@ export class Stream<T = unknown, In = InputOf<T>> extends CoreStream<T, In> {
 
   /**
    * Signs a link with which a browser can read one key over HTTP, and nothing else. Resolves with a path such as
-   * `/v1/stream/chats/abc?link=…`, which works at every node. No node is asked, and the key needn't exist yet.
+   * `/v1/stream/chats/abc?link=…`, which works at every node. No node is asked. The key has to exist, or be created
+   * within a minute.
    *
    * Anyone who has the path can use it. It ends at `until`, when this client's key loses the permission to read the
    * stream, and when the key in the stream is deleted, erased or expires. Its reads count against this client's quota.

@@ -243,6 +243,17 @@ describe('a link', () => {
     expect([await statusOf(link), await statusOf(next)]).to.deep.equal([404, 200])
   })
 
+  it('only opens a chat that was created within a minute of its signature, or before it', async () => {
+    const now = Date.now()
+    succeeded(await writer.put('stream/chats/late', '"of someone else"'))
+    const statusAfter = async (ms: number): Promise<number> => {
+      const link = await signLink(signer, { stream: chats.id, key: 'late', signedMs: now - ms, untilMs: now + 60_000 })
+      return await statusOf(`stream/chats/late?link=${link}`)
+    }
+
+    expect([await statusAfter(61_000), await statusAfter(45_000)]).to.deep.equal([404, 200])
+  })
+
   it("counts against its signer's quota", async () => {
     const limited = await cluster.connect()
     const quota = { bytesPerSecond: 1_000 }

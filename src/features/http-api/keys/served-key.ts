@@ -80,9 +80,16 @@ export class ServedKey {
     return await this.#find({ ...range, newestFirst: true }, signal)
   }
 
+  /** Returns the key's first record from a height on. */
+  async findOldest (from: Height, signal?: AbortSignal): Promise<StreamRecord | undefined> {
+    const { blocks: [oldest] } = await this.#find({ from, limit: 1, newestFirst: false }, signal)
+
+    return oldest
+  }
+
   /** Returns the state and the token of the record at a height; undefined if that record is gone. */
   async findStateAt (height: Height): Promise<{ state: KeyState | undefined, token: string } | undefined> {
-    const { blocks: [block] } = await this.#find({ from: height, limit: 1, newestFirst: false })
+    const block = await this.findOldest(height)
 
     return block?.height === height ? { state: stateIn(block), token: block.token } : undefined
   }

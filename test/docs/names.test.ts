@@ -88,6 +88,18 @@ describe('the names in the documents', () => {
     expect(missing(pages, /^([A-Z]\w+Error)$/g, exists)).to.deep.equal([])
   })
 
+  it('are those of existing commands', async () => {
+    const commands = (await reference()).match(/(?<=^#+ catenary ).*/gm)!
+    const isGroup = (name: string): boolean => commands.some(command => command.startsWith(`${name} `))
+    const exists = (words: string): boolean => {
+      const first = words.split(' ')[0]!
+
+      return commands.includes(words) || (commands.includes(first) && !isGroup(first))
+    }
+
+    expect(missing(forUsers, /^catenary ([a-z][a-z-]*(?: [a-z][a-z-]*)?)/g, exists)).to.deep.equal([])
+  })
+
   it('are those of existing options of the command line', async () => {
     const options = new Set([...(await reference()).match(/--[a-z-]+/g)!, '--help', '--version'])
     const exists = (name: string): boolean => options.has(name) || options.has(name.replace('--no-', '--'))

@@ -2,7 +2,7 @@ import { expect } from 'chai'
 import { Events } from '../../../src/base/events.js'
 import { encodeRecord, encodeSurvivor, HASH_BYTES } from '../../../src/chain/index.js'
 import { saltBytesOf } from '../../../src/chain/frames/frame-layout.js'
-import { keyTerm, SelectorLookup } from '../../../src/chain/records/selector.js'
+import { headerTerm, keyTerm, SelectorLookup } from '../../../src/chain/records/selector.js'
 import {
   RECENT_BYTES_MAX,
   RECENT_RECORD_BYTES_MAX,
@@ -18,8 +18,9 @@ function selectorOf (key: string): SelectorLookup {
   return new SelectorLookup([[[keyTerm(Buffer.from(key))]]])
 }
 
-function recordAt (height: number, valueBytes = 100): FoundRecord {
-  const data = encodeRecord({ key: Buffer.from('ada'), headers: [], value: new Uint8Array(valueBytes).fill(7) })
+function recordAt (height: number, valueBytes = 100, tags = 0): FoundRecord {
+  const headers = Array.from({ length: tags }, (_, tag) => ({ name: 't', value: Buffer.from(String(tag)) }))
+  const data = encodeRecord({ key: Buffer.from('ada'), headers, value: new Uint8Array(valueBytes).fill(7) })
   const hash = new Uint8Array(HASH_BYTES)
   const frame = { hashBefore: () => hash, producer: new Uint8Array(16), timestamp: 1 }
   const salt = new Uint8Array(saltBytesOf(data.length))
@@ -70,5 +71,17 @@ describe('recently found records', () => {
     heights.forEach(height => recent.add(OWNER, recordAt(height, 2048)))
     expect([5, heights.at(-1)!].map(height => recent.find(OWNER, height, ADA)?.height))
       .to.deep.equal([undefined, heights.at(-1)])
+  })
+
+  it('count the digests that searches by headers add to them', () => {
+    const tagged = new SelectorLookup([[[headerTerm('t', Buffer.from('0'))]]])
+    // These records have less than 1 MiB, but the text of their digests alone has more than the limit.
+    const heights = Array.from({ length: 300 }, (_, index) => 10 + index)
+    heights.forEach(height => recent.add(OWNER, recordAt(height, 0, 450)))
+    expect(recent.find(OWNER, 5, ADA)?.height).to.equal(5)
+    expect(recent.find(OWNER, 10, tagged)?.height).to.equal(10)
+
+    heights.forEach(height => recent.find(OWNER, height, tagged))
+    expect(recent.find(OWNER, 5, ADA)).to.equal(undefined)
   })
 })

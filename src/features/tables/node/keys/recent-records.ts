@@ -17,6 +17,8 @@ import type { FoundRecord } from '../../../../protocols/find/service.js'
 export const RECENT_BYTES_MAX = 8 * 1024 * 1024
 /** the estimated memory of an entry besides its record */
 const ENTRY_BYTES = 1024
+/** the estimated memory of a digest. A small record can have hundreds of headers, and each of them gets one */
+const DIGEST_BYTES = 128
 /** A larger record costs more to send than to read, and would displace several small ones. */
 export const RECENT_RECORD_BYTES_MAX = 4096
 
@@ -52,7 +54,13 @@ export class RecentRecords {
   /** Returns a copy of the record at a height, if it is kept and matches the selector. */
   find (owner: RecordsOwner, height: Height, selector: SelectorLookup): FoundRecord | undefined {
     const recent = this.#currentOf(owner)?.byHeight.get(height)
-    if (recent == null || selector.matchedBy(recent.terms).length === 0) {
+    if (recent == null) {
+      return undefined
+    }
+    const { digestCount } = recent.terms
+    const isMatch = selector.matchedBy(recent.terms).length > 0
+    this.#count((recent.terms.digestCount - digestCount) * DIGEST_BYTES)
+    if (!isMatch) {
       return undefined
     }
     const survivor = allocateShared(recent.survivor.length)
@@ -66,16 +74,19 @@ export class RecentRecords {
     if (survivor.length > RECENT_RECORD_BYTES_MAX || kindOf(owner.descriptor.settings.name).holds !== 'data') {
       return
     }
-    const bytes = survivor.length + ENTRY_BYTES
-    if (this.#bytes + bytes > RECENT_BYTES_MAX) {
-      this.#drop()
-    }
     const records = this.#currentOf(owner) ?? { lastDue: this.#catalog.lastDueOf(owner.stream), byHeight: new Map() }
     const copy = new Uint8Array(survivor) // The original shares its memory with other records.
     const terms = new RecordTerms(new Survivor(copy, height).data)
     records.byHeight.set(height, { survivor: copy, terms })
     this.#shards.set(owner, records)
+    this.#count(survivor.length + ENTRY_BYTES)
+  }
+
+  #count (bytes: number): void {
     this.#bytes += bytes
+    if (this.#bytes > RECENT_BYTES_MAX) {
+      this.#drop()
+    }
   }
 
   #currentOf (owner: RecordsOwner): RecordsOfShard | undefined {

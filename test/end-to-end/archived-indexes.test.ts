@@ -512,6 +512,37 @@ describe('an indexed stream in the archive', () => {
       expect(keptOn(former[0]!, stream).length).to.be.at.least(below)
     })
 
+    it('is still searched and erased by a former node that has restarted', async () => {
+      const [first] = former as [number]
+      await drainTwo()
+      await cluster.stopNode(first)
+      await cluster.startNode(first)
+      await cluster.sleep(30_000)
+      expect(keptOn(first, stream).length).to.be.at.least(below)
+      expect(await neededOf(first)).to.deep.equal(['its other nodes are still building the key indexes of its archive'])
+      expect(await search(stream, 3)).to.deep.equal(ofCustomer(3, EVENTS))
+
+      await stream.eraseWhere({ headers: { customer: 'c2' } }, { delayMs: 0, asEvents: true })
+      await eventually('no index has the customer', () => filesWithCustomer(stream, 2).length === 0)
+    })
+
+    it('holds up the drain of a node that still has its copies of all archived segments', async () => {
+      await stream.remove()
+      stream = await client.createStream('local', { segmentBytes: SEGMENT_BYTES, ...INDEXED })
+      await client.cluster.archive.configureStream(stream.id, { keepLocalMs: 3_600_000 })
+      await fill(stream, EVENTS)
+      await client.cluster.archive.flush({ stream: stream.id })
+      former = await shardsOf(stream)
+      const [first] = former as [number]
+      await drainTwo()
+      expect(keptOn(first, stream)).to.deep.equal([])
+      expect(await search(stream, 3)).to.deep.equal(ofCustomer(3, EVENTS))
+      expect(await neededOf(first)).to.deep.equal(['its other nodes are still building the key indexes of its archive'])
+
+      cluster.world.bucket.faultOf = () => undefined
+      await eventually('the drain is finished', async () => (await neededOf(first)).length === 0)
+    })
+
     it('has no finished erasure while a former node is down with the hashes', async () => {
       await drainTwo()
       await stream.eraseWhere({ headers: { customer: 'c2' } }, { delayMs: 5_000, asEvents: true })

@@ -5,6 +5,7 @@
 import { withTimeout } from '../../../../base/deadline.js'
 import { FIND } from '../../../../protocols/find/calls.js'
 import type { ShardCatalog } from '../../../../actors/ports.js'
+import type { SealedSegments } from '../../../../actors/sealed/sealed-segments.js'
 import type { ListedSegment, SegmentList } from '../../../../actors/sealed/segment-list.js'
 import type { StreamHeads } from '../../../../actors/sealed/stream-heads.js'
 import type { Clock } from '../../../../base/clock.js'
@@ -23,7 +24,11 @@ export interface IndexHandoverOptions {
   /** peer id of this node */
   readonly self: string
   readonly storage: Pick<Storage, 'keys'>
-  readonly segments: Pick<SegmentList, 'of' | 'newest' | 'around' | 'firstKept' | 'holdersOf' | 'isArchived'>
+  readonly segments: Pick<
+    SegmentList,
+    'streams' | 'of' | 'newest' | 'around' | 'firstKept' | 'holdersOf' | 'isArchived'
+  >
+  readonly sealedSegments: Pick<SealedSegments, 'serves'>
   readonly heads: Pick<StreamHeads, 'confirm' | 'isLocked'>
   readonly catalog: Pick<ShardCatalog, 'whyGone'>
   readonly members: Pick<Members, 'cells'>
@@ -41,7 +46,8 @@ export class IndexHandover {
 
   /** Returns the streams that still need this node's indexes. */
   async unfinished (): Promise<UnfinishedHandover[]> {
-    const found = await Promise.all([...this.#options.storage.keys.streamsWithKept].map(async stream => {
+    const streams = [...this.#options.segments.streams].filter(stream => this.#canSearchArchived(stream))
+    const found = await Promise.all(streams.map(async stream => {
       const listed = await this.isNeeded(stream) ? this.#lastArchived(stream) : undefined
       return listed == null ? [] : [{ listed, reason: REASON }]
     }))
@@ -67,6 +73,19 @@ export class IndexHandover {
     const answers = await Promise.all(keepers.map(async peer => await this.#hasIndexes(peer, archived)))
 
     return answers.includes(false)
+  }
+
+  /** Returns true if this node has an archived segment's index, or its copy, which no drain moves to other nodes. */
+  #canSearchArchived (stream: StreamId): boolean {
+    const { storage, segments, sealedSegments } = this.#options
+    if (this.#lastArchived(stream) == null) {
+      return false
+    }
+
+    return storage.keys.hasKept(stream, Infinity) ||
+      segments.of(stream).some(({ segment, number }) =>
+        segments.isArchived(stream, number) && sealedSegments.serves(segment)
+      )
   }
 
   /** Returns undefined unless the stream has a key index, and an archived segment that isn't trimmed. */

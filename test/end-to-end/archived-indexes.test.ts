@@ -543,6 +543,20 @@ describe('an indexed stream in the archive', () => {
       await eventually('the drain is finished', async () => (await neededOf(first)).length === 0)
     })
 
+    it('is searched by its former nodes while its only shard with the indexes is silent', async () => {
+      await drainTwo()
+      const silent = peerIdOf(former[2]!)
+      for (const peerId of [client.peerId, ...numbers(cluster.size).map(peerIdOf)]) {
+        cluster.world.network.cut(silent, peerId)
+        cluster.world.network.cut(peerId, silent)
+      }
+      await cluster.sleep(30_000)
+
+      expect(await outcomesOf(['order-4', 'new'].map(async key => await create(stream, key))))
+        .to.deep.equal(['KeyConflictError', 'written'])
+      expect(await search(stream, 3)).to.deep.equal(ofCustomer(3, EVENTS))
+    })
+
     it('has no finished erasure while a former node is down with the hashes', async () => {
       await drainTwo()
       await stream.eraseWhere({ headers: { customer: 'c2' } }, { delayMs: 5_000, asEvents: true })

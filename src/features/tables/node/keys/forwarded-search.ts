@@ -9,6 +9,7 @@ import { FIND } from '../../../../protocols/find/calls.js'
 import { fingerprintOf } from '../../../../protocols/find/service.js'
 import { isArchiveFailure } from './archive-loads.js'
 import { INDEXING_RETRY_MS } from './key-indexer.js'
+import type { ShardPeers } from '../../../../actors/ports.js'
 import type { ListedSegment, SegmentList } from '../../../../actors/sealed/segment-list.js'
 import type { Clock } from '../../../../base/clock.js'
 import type { Members } from '../../../../base/members.js'
@@ -33,6 +34,7 @@ export interface ForwardedSearchOptions {
   readonly keptIndexes: Pick<KeptIndexes, 'failureOf'>
   readonly segments: Pick<SegmentList, 'of' | 'holdersOf' | 'isArchived'>
   readonly members: Pick<Members, 'cells' | 'has'>
+  readonly peers: Pick<ShardPeers, 'isUp'>
   /** the node's own client */
   readonly client: Pick<CoreClient, 'context'>
   readonly clock: Clock
@@ -126,7 +128,7 @@ export class ForwardedSearch {
    * majority, it returns the archive's error if that has failed the holders, and otherwise a `BusyError`.
    */
   async #atMajority (query: ForwardedQuery, holders: readonly string[]): Promise<FindAnswer | CatenaryError> {
-    const { client: { context: { connector, metadata, votes } }, clock } = this.#options
+    const { client: { context: { connector, metadata, votes } }, peers, clock } = this.#options
     const { stream, selector, from, to, limit, newestFirst } = query
     const request = {
       stream,
@@ -147,6 +149,10 @@ export class ForwardedSearch {
         await votes.take({
           shards: holders.map(peerId => ({ peerId })),
           ask: async peerId => {
+            // Waiting for a silent node would leave no time for the next set.
+            if (!peers.isUp(peerId)) {
+              throw new BusyError(`Node ${peerId} is down`)
+            }
             const found = await connector.dialer(FIND).find(metadata.peer(peerId), request, signal)
             if (found.horizon > from) {
               throw new BusyError(`Stream ${stream} was trimmed`)
@@ -162,8 +168,9 @@ export class ForwardedSearch {
     )
     if (answer == null) {
       const causes = [...failures.values()]
-      const [cause] = causes
-      if (isArchiveFailure(cause) && causes.every(isArchiveFailure)) {
+      const reported = [...failures].filter(([peerId]) => peers.isUp(peerId)).map(([, err]) => err)
+      const cause = reported[0] ?? causes[0]
+      if (isArchiveFailure(cause) && reported.every(isArchiveFailure)) {
         return cause
       }
       const reason = cause instanceof Error ? `: ${cause instanceof BusyError ? cause.reason : cause.message}` : ''

@@ -4,7 +4,7 @@
 import { connect } from './client.js'
 
 const state = document.querySelector('#state')
-const records = document.querySelector('#blocks')
+const records = document.querySelector('#records')
 
 try {
   // If a node sends invalid data, the client continues with another one.

@@ -46,7 +46,7 @@ export class RequestSize {
 export function recordTooLarge (bytes: number, bytesMax: number): Error {
   const err = new TooLargeError('A record', bytes, bytesMax)
   if (bytesMax < LARGE_BLOCK_BYTES_MAX) {
-    err.message += '. Send smaller records, or allow larger ones with: catenary stream alter NAME --record-size'
+    err.message += '. Send smaller records, or allow larger ones with: catenary stream alter NAME --record-size 8MiB'
   }
 
   return err

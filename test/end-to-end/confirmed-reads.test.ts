@@ -155,7 +155,7 @@ describe('confirmed reads', () => {
     const blocks = (await client.openStream(stream.id)).stream()
     expect((await blocks.next()).value!.text()).to.equal('sealed')
     const [error, nameError] = await Promise.all([failureOf(blocks.next()), failureOf(client.openStream('orders'))])
-    expect(error).to.be.instanceOf(UnconfirmedError).that.includes({ height, shards: 4 })
+    expect(error).to.be.instanceOf(UnconfirmedError).that.includes({ height, copies: 4 })
     expect((error as UnconfirmedError).missing).to.have.members(cluster.file.nodes.slice(1).map(({ peerId }) => peerId))
     expect(nameError).to.be.instanceOf(UnconfirmedError).that.includes({ stream: 'orders', segment: undefined })
 

@@ -128,7 +128,7 @@ describe('a copy of a signed record with an id', () => {
     const failure = await source.pipe(target, { name: 'copy', map: ({ data }) => ({ key: 'new', value: data }) })
       .then(() => undefined, (err: Error) => err)
 
-    expect(failure?.message).to.match(/in its encoded form.*block\.bytes\(\)/)
+    expect(failure?.message).to.match(/in its encoded form.*record\.bytes\(\)/)
     expect(await target.poll()).to.deep.equal([])
   })
 })

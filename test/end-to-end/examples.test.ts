@@ -82,7 +82,7 @@ describe('examples', () => {
     const [first] = await (await client.openStream('sales')).poll({ limit: 1 })
 
     expect(lines).to.deep.equal([
-      `block 0 is ${first!.token}`,
+      `record 0 is ${first!.token}`,
       '0 order 1',
       '1 order 2',
       '2 order 3',

@@ -274,7 +274,8 @@ describe('a read of more than fits', () => {
     it('returns the blocks of three seconds if its quota slows it down', async () => {
       const stream = await limited(await filled({ count: 10, bytes: 400 * KIB }), 250 * KIB)
 
-      expect(await stream.poll()).to.have.length(4)
+      // Each record waits until the quota has a whole second's share again, which takes 1.6 s.
+      expect(await stream.poll()).to.have.length(3)
     })
 
     it('pays only the compressed size of compressed blocks', async () => {

@@ -236,7 +236,7 @@ describe('the commands of groups and pipelines', () => {
     )
     expect((await catenary(['pipeline', 'delete', 'to', 'echo'])).code).to.equal(0)
     expect((await catenary(['pipe', 'from', 'to', '--name', 'broken', '--exec', 'exit 3'])).stderr).to.match(
-      /PipelineStopped: Pipeline broken has stopped at block b[a-z2-7]+\.b[a-z2-7]+: the command .*3/
+      /PipelineStopped: Pipeline broken has stopped at record b[a-z2-7]+\.b[a-z2-7]+: the command .*3/
     )
   })
 

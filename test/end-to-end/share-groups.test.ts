@@ -612,7 +612,7 @@ describe('a share group', () => {
 
     for (const [what, quota] of [['streams', { streams: 1 }], ['disk space', { diskSpaceBytes: 2 ** 20 }]] as const) {
       it(`tells a member that it doesn't fit into its topic's quota of ${what}`, async () => {
-        const { name } = await topicWithQuota(`few-${what}`, quota)
+        const { name } = await topicWithQuota(`few-${what.replace(' ', '-')}`, quota)
         const { errorCode, errorMessage } = await heartbeat(await site.coordinator(name), name)
 
         expect(errorCode).to.equal(KAFKA.invalidRequest)

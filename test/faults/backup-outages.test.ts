@@ -60,7 +60,7 @@ describe('a backup of a cluster in trouble', () => {
     await rollBack()
 
     const client = await cluster.operator()
-    const differs = 'its block at height 1 is not the one in the backup'
+    const differs = 'its record at height 1 is not the one in the backup'
     for (const evidence of ['it ends at height 1, and the backup at 2', differs, differs]) {
       expect(await failureOf(backup(client, folder))).to.be.instanceOf(InvalidBackupError)
         .with.property('message').that.includes(`the cluster has lost records of orders: ${evidence}`)

@@ -24,7 +24,7 @@ describe('a group without members', () => {
   }
 
   /** Returns the values of a metric of lag after the next measurement, ordered by their labels. */
-  async function lags (unit = 'blocks'): Promise<number[]> {
+  async function lags (unit = 'records'): Promise<number[]> {
     await site.cluster.sleep(MEASURED_MS)
     const lines = (await meter.read()).text.split('\n').filter(line => line.startsWith(`catenary_group_lag_${unit}`))
 

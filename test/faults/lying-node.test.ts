@@ -262,7 +262,7 @@ describe('a node that lies', () => {
       const node = kind === 'frames' ? liar : shards[0]
 
       expect(await failureOf((await client.openStream(id)).stream({ node, limit: 2 }).next()))
-        .to.be.instanceOf(UnconfirmedError).that.includes({ height: 1, shards: 2 })
+        .to.be.instanceOf(UnconfirmedError).that.includes({ height: 1, copies: 2 })
       expect([...blamed]).to.deep.equal([])
     })
   }

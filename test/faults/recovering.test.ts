@@ -298,7 +298,7 @@ describe('a stream that has permanently lost its majority', () => {
     expect(lines.split('\n')).to.deep.equal([
       `recovered ${name}`,
       `recovery ${describeRecovery(recovery!)}`,
-      'any blocks that were written from height 3 on are lost',
+      'any records that were written from height 3 on are lost',
       'a recovery can tear transactions: other streams keep their part of those that wrote these records',
       ''
     ])

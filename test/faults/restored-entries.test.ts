@@ -79,7 +79,7 @@ describe('a stream that is restored alone', () => {
     )
   })
 
-  it('has no permissions, until the operator runs the command that the plan prints', async () => {
+  it('has no permissions, until the operator runs the commands that the plan prints', async () => {
     const [listed, granted] = [await cluster.connect(), await cluster.connect()]
     await orders.alter({ readers: [listed.peerId] })
     await owner.access.grant({ subject: granted.peerId, rights: ['read'], streams: 'orders' })
@@ -90,8 +90,9 @@ describe('a stream that is restored alone', () => {
       await reader.openStream('orders').then(async stream => await stream.poll()).then(() => true, () => false)
 
     expect([await mayRead(owner), await mayRead(listed), await mayRead(granted)]).to.deep.equal([false, false, false])
-    const words = /^ +catenary (stream alter .*)$/m.exec(stderr)![1]!.replaceAll("'", '').split(' ')
-    expect(await runCommand(cluster, words)).to.include({ code: 0 })
+    for (const [, command] of stderr.matchAll(/^ +catenary ((?:stream alter|grant) .*)$/gm)) {
+      expect(await runCommand(cluster, command!.replaceAll("'", '').split(' ')), command).to.include({ code: 0 })
+    }
     expect([await mayRead(owner), await mayRead(listed), await mayRead(granted)]).to.deep.equal([true, true, false])
   })
 })

@@ -196,9 +196,9 @@ describe('the library without Node.js', () => {
 
       const outcome = async () => {
         const stream = await (await openArchive(location.origin + '/logs')).openStream('${stream.stream}')
-        const blocks = []
-        for await (const block of stream.stream({ from: 39, limit: 2 })) blocks.push(block)
-        return { texts: records.map(block => block.text()), proven: (await stream.prove(blocks[1].token)).from, to: (await stream.verify()).to }
+        const records = []
+        for await (const record of stream.stream({ from: 39, limit: 2 })) records.push(record)
+        return { texts: records.map(record => record.text()), proven: (await stream.prove(records[1].token)).from, to: (await stream.verify()).to }
       }
       outcome().catch(err => ({ failed: String(err) })).then(result => { tell(JSON.stringify(result)) })
     `)

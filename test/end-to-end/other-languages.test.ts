@@ -184,7 +184,7 @@ describe('the proofs that Kafka clients get', () => {
     const { name, id } = await create('orders')
 
     expect(await run(python, '-B', 'kafka_proof.py', `127.0.0.1:${port}`, name, id))
-      .to.match(/^\d+ bytes prove offset 0: Record\(key=b'order-7', headers=\[\], value=b'paid 42 EUR', author=None\)/)
+      .to.match(/^\d+ bytes prove offset 0: Record\(key=b'order-7', headers=\[\], value=b'paid 42 EUR', author=None, /)
   })
 
   it('name the author of a record that the example with confluent-kafka has signed', async function () {

@@ -53,7 +53,7 @@ const LEFT_OUT_OF_CONSOLE = [
   'dist/src/features/groups/client/group-membership.js',
   'dist/src/features/groups/client/member.js',
   'dist/src/features/transactions/client/transactions.js',
-  'dist/src/features/logins/client/link-path.js',
+  'dist/src/features/http-api/client/link-path.js',
   'dist/src/features/pipelines/client/pipeline.js',
   'dist/src/client/read/key-read.js',
   'dist/src/client/read/selected-read.js',

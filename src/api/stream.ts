@@ -4,7 +4,7 @@ import { CALL_OPTIONS, signalOf } from '../client/options.js'
 import { partsOf } from '../client/partitions/partitions.js'
 import { checkKeyIndex } from '../protocols/find/service.js'
 import { Group } from '../features/groups/client/group.js'
-import { linkPath } from '../features/logins/client/link-path.js'
+import { linkPath } from '../features/http-api/client/link-path.js'
 import { findCopies } from '../features/pipelines/client/find-copies.js'
 import { listPipelines, PipelineHandle } from '../features/pipelines/client/pipeline-handle.js'
 import { Pipeline } from '../features/pipelines/client/pipeline.js'
@@ -17,7 +17,7 @@ import type { Settings } from '../chain/index.js'
 import type { CallOptions } from '../client/options.js'
 import type { ChangeableSettings } from '../client/stream-settings.js'
 import type { GroupOptions } from '../features/groups/client/group-options.js'
-import type { LinkOptions } from '../features/logins/client/link-path.js'
+import type { LinkOptions } from '../features/http-api/client/link-path.js'
 import type { PipeOptions } from '../features/pipelines/client/pipeline.js'
 import type { DerivedStreams } from '../features/pipelines/protocol/copies.pb.js'
 import type { CompactionResult } from '../features/tables/protocol/compaction.pb.js'
@@ -62,19 +62,21 @@ export class Stream<T = unknown, In = InputOf<T>> extends CoreStream<T, In> {
 
   /**
    * Signs a link with which a browser can read one key over HTTP, and nothing else. Resolves with a path such as
-   * `/v1/stream/chats/abc?link=…`, which works at every node. No node is asked. The key has to exist, or be created
-   * within a minute.
+   * `/v1/stream/chats/abc?link=…`, which works at every node. The link is for the key that exists now, and never opens
+   * another key of the same name. So create the key with a PUT first.
    *
    * Anyone who has the path can use it. It ends at `until`, when this client's key loses the permission to read the
    * stream, and when the key in the stream is deleted, erased or expires. Its reads count against this client's quota.
    * The client's key needs a grant of its own, because a link doesn't contain a credential.
    *
+   * @throws {RecordNotFoundError} if the key doesn't exist, has expired, or wasn't written through its path
    * @throws {InvalidArgumentError} if the stream has no `keyIndex`, or this is one of several partitions
+   * @throws as `Table.get` does
    */
   async link (key: string, options?: LinkOptions): Promise<string> {
     this.checkWhole('a link')
 
-    return await linkPath(this.parts, key, options)
+    return await linkPath(this.parts, this.table(), key, options)
   }
 
   override async alter (settings: ChangeableSettings, options: CallOptions = {}): Promise<Settings> {

@@ -38,7 +38,7 @@ export type {
   QuotaOptions,
   RevokeOptions
 } from '../client/admin/access.js'
-export type { LinkOptions } from '../features/logins/client/link-path.js'
+export type { LinkOptions } from '../features/http-api/client/link-path.js'
 export type { RouteOptions } from '../client/partitions/partitioned-writer.js'
 export { partitionOfKey } from '../chain/records/partitioner.js'
 export type { Position } from '../client/partitions/position.js'

@@ -596,4 +596,32 @@ describe('a key at a path of its own, after a restore', () => {
       await cluster.stop()
     }
   })
+
+  it("isn't opened by the link of a lost key of the same name", async () => {
+    const location = '/virtual/links'
+    let cluster = await VirtualCluster.start(1, { http: true })
+    const store = cluster.world.bucket.newMemory()
+    const unmount = mountStore(location, store)
+    try {
+      let http = HttpClient.of(cluster, 0)
+      await http.put('stream/chats/kept', '"kept"')
+      const operator = await cluster.operator()
+      await backup(operator, location)
+      await http.put('stream/chats/lost', '"lost"')
+      const chats = await operator.openStream('chats')
+      const links = [await chats.link('kept'), await chats.link('lost')]
+      cluster = await cluster.replace(store, { http: true })
+      await restore(await cluster.operator(), location)
+      http = HttpClient.of(cluster, 0)
+      const answers = [await http.put('stream/chats/lost', '"of someone else"')]
+      for (const link of links) {
+        answers.push(await http.get(link.slice('/v1/'.length)))
+      }
+
+      expect(statusesOf(answers)).to.deep.equal([201, 200, 404])
+    } finally {
+      unmount()
+      await cluster.stop()
+    }
+  })
 })

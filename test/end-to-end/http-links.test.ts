@@ -2,7 +2,7 @@
 import { connect } from 'node:net'
 import { generateKeyPair } from '@libp2p/crypto/keys'
 import { expect } from 'chai'
-import { InvalidArgumentError } from '../../src/base/errors.js'
+import { InvalidArgumentError, RecordNotFoundError } from '../../src/base/errors.js'
 import { LINK_MS_MAX, signLink } from '../../src/features/logins/signed-link.js'
 import { freePorts } from '../../src/node/start/free-ports.js'
 import { signerOf } from '../../src/transport/keys.js'
@@ -94,17 +94,28 @@ describe('a link', () => {
     return [link, events]
   }
 
-  it('reads its chat, also as whole records, and also if it was signed before the chat existed', async () => {
+  it('reads its chat, also as whole records', async () => {
     const link = await linkTo('ada')
     const key = 'a/b c?ü'
-    const early = await linkTo(key)
-    expect(await statusOf(early)).to.equal(404)
     succeeded(await writer.put(`stream/chats/${encodeURIComponent(key)}`, '"later"'))
+    const escaped = await linkTo(key)
     const notes = await linkTo('ada', undefined, await operator.openStream('team/notes'))
 
-    expect(await Promise.all([link, early, notes].map(async path => (await send('GET', path)).text)))
+    expect(await Promise.all([link, escaped, notes].map(async path => (await send('GET', path)).text)))
       .to.deep.equal(['["chats/ada"]', '["later"]', '["team%2Fnotes/ada"]'])
     expect([await statusOf(link, 'HEAD'), await statusOf(link.replace('stream', 'records'))]).to.deep.equal([200, 200])
+  })
+
+  it("isn't signed for a chat that doesn't exist", async () => {
+    succeeded(await writer.put('stream/chats/gone', '"first"'))
+    succeeded(await writer.send('DELETE', 'stream/chats/gone'))
+    succeeded(await writer.put('stream/chats/old', '"first"', { 'stream-ttl': 1 }))
+    await eventually('the chat has expired', async () => (await writer.send('HEAD', 'stream/chats/old')).status === 404)
+    await (await operator.openStream('chats')).append({ key: 'plain', value: '"without a state"' })
+
+    for (const key of ['missing', 'gone', 'old', 'plain']) {
+      expect(await failureOf(chats.link(key)), key).to.be.instanceOf(RecordNotFoundError)
+    }
   })
 
   it('reads nothing else, and writes nothing', async () => {
@@ -133,27 +144,28 @@ describe('a link', () => {
 
   it('is refused if any part of it is changed, or if it lasts too long', async () => {
     const [path, text] = (await linkTo('ada')).split('?link=') as [string, string]
-    const [peer, stream, signed, until, signature] = text.split('.') as [string, string, string, string, string]
+    const [peer, stream, offset, until, signature] = text.split('.') as [string, string, string, string, string]
     const notes = await operator.openStream('team/notes')
-    const forge = async (signedMs: number, untilMs: number): Promise<string> =>
-      await signLink(signer, { stream: chats.id, key: 'ada', signedMs, untilMs })
+    const ofHead = (await writer.send('HEAD', path)).offset!
+    const forge = async (untilMs: number): Promise<string> =>
+      await signLink(signer, { stream: chats.id, key: 'ada', offset: ofHead, untilMs })
     const now = Date.now()
     const texts = [
       '',
-      [operator.peerId, stream, signed, until, signature].join('.'),
-      [peer, notes.id, signed, until, signature].join('.'),
-      [peer, stream, Number(signed) + 1, until, signature].join('.'),
-      [peer, stream, signed, Number(until) + 1, signature].join('.'),
+      [operator.peerId, stream, offset, until, signature].join('.'),
+      [peer, notes.id, offset, until, signature].join('.'),
+      [peer, stream, `${offset}1`, until, signature].join('.'),
+      [peer, stream, offset, Number(until) + 1, signature].join('.'),
       // Its last character has four unused bits. Each spelling would get its own share of the connections.
       text.slice(0, -1) + String.fromCharCode(text.charCodeAt(text.length - 1) + 1),
       await makePassword(signer, (await operator.cluster.catalog()).cluster, now + 60_000),
-      await forge(now, now + LINK_MS_MAX + 1),
-      await forge(now + LINK_MS_MAX, now + 2 * LINK_MS_MAX)
+      await forge(now + LINK_MS_MAX + 120_000),
+      await forge(now + 2 * LINK_MS_MAX)
     ]
 
     expect(await Promise.all(texts.map(async one => await statusOf(`${path}?link=${one}`))))
       .to.deep.equal(texts.map(() => 403))
-    expect(await statusOf(`${path}?link=${await forge(now, now + LINK_MS_MAX)}`)).to.equal(200)
+    expect(await statusOf(`${path}?link=${await forge(now + LINK_MS_MAX)}`)).to.equal(200)
     expect(await failureOf(chats.link('ada', { until: '25h' }))).to.be.instanceOf(InvalidArgumentError)
     expect(await failureOf(chats.link('..'))).to.be.instanceOf(InvalidArgumentError)
   })
@@ -206,13 +218,14 @@ describe('a link', () => {
     erased: async key => await (await operator.openStream('chats')).eraseKey(key, { delayMs: 0 }),
     deleted: async key => succeeded(await writer.send('DELETE', `stream/chats/${key}`))
   }
-  for (const [key, end] of Object.entries(endings)) {
-    it(`ends when its chat is ${key}, also for an open response, and opens no later chat of that name`, async () => {
+  for (const [how, end] of Object.entries(endings)) {
+    it(`ends when its chat is ${how}, also for an open response, and opens no later chat of that name`, async () => {
+      const key = how.replaceAll(' ', '-')
       const [link, events] = await follow(key)
       await end(key)
       expect([await nextData(events), await statusOf(link)]).to.deep.equal([undefined, 404])
-      const next = await linkTo(key)
       succeeded(await writer.put(`stream/chats/${key}`, '"of someone else"'))
+      const next = await linkTo(key)
 
       expect([await statusOf(link), await statusOf(link, 'HEAD'), await statusOf(next)]).to.deep.equal([404, 404, 200])
     })
@@ -222,36 +235,45 @@ describe('a link', () => {
     succeeded(await writer.put('stream/chats/expired', '"first"', { 'stream-ttl': 1 }))
     const link = await linkTo('expired')
     await eventually('the chat has expired', async () => await statusOf(link, 'HEAD') === 404)
-    const next = await linkTo('expired')
     succeeded(await writer.put('stream/chats/expired', '"of someone else"'))
+    const next = await linkTo('expired')
 
     expect([await statusOf(link), await statusOf(next)]).to.deep.equal([404, 200])
   })
+
+  /** Trims all records that a stream has now. `meanwhile` can write records that remain. */
+  async function trimAll (stream: Stream, meanwhile?: () => Promise<unknown>): Promise<void> {
+    for (let count = 0; count < 12; count++) {
+      await stream.append({ key: 'filler', value: 'x'.repeat(7_000) })
+    }
+    const before = (await stream.info()).segments.at(-1)!.baseHeight
+    await meanwhile?.()
+    await stream.trim({ before })
+  }
 
   it('opens no later chat of that name after a trim has removed the tombstone of its own', async () => {
     const stream = await operator.createStream('short', { keyIndex: true, segmentBytes: 65_536 })
     succeeded(await writer.put('stream/short/ada', '"first"'))
     const link = await linkTo('ada', undefined, stream)
     succeeded(await writer.send('DELETE', 'stream/short/ada'))
-    for (let count = 0; count < 12; count++) {
-      await stream.append({ key: 'filler', value: 'x'.repeat(7_000) })
-    }
-    await stream.trim({ before: (await stream.info()).segments.at(-1)!.baseHeight })
-    const next = await linkTo('ada', undefined, stream)
+    await trimAll(stream)
     succeeded(await writer.put('stream/short/ada', '"of someone else"'))
+    const next = await linkTo('ada', undefined, stream)
 
     expect([await statusOf(link), await statusOf(next)]).to.deep.equal([404, 200])
   })
 
-  it('only opens a chat that was created within a minute of its signature, or before it', async () => {
-    const now = Date.now()
-    succeeded(await writer.put('stream/chats/late', '"of someone else"'))
-    const statusAfter = async (ms: number): Promise<number> => {
-      const link = await signLink(signer, { stream: chats.id, key: 'late', signedMs: now - ms, untilMs: now + 60_000 })
-      return await statusOf(`stream/chats/late?link=${link}`)
-    }
+  it('outlasts the first records of its chat, and opens no later chat after a trim has removed all', async () => {
+    const stream = await operator.createStream('shorter', { keyIndex: true, segmentBytes: 65_536 })
+    succeeded(await writer.put('stream/shorter/ada', '"first"'))
+    const link = await linkTo('ada', undefined, stream)
+    await trimAll(stream, async () => succeeded(await writer.post('stream/shorter/ada', '"second"')))
+    expect((await send('GET', link)).text).to.equal('["second"]')
+    await trimAll(stream)
+    succeeded(await writer.put('stream/shorter/ada', '"of someone else"'))
+    const next = await linkTo('ada', undefined, stream)
 
-    expect([await statusAfter(61_000), await statusAfter(45_000)]).to.deep.equal([404, 200])
+    expect([await statusOf(link), await statusOf(next)]).to.deep.equal([404, 200])
   })
 
   it("counts against its signer's quota", async () => {
@@ -259,10 +281,12 @@ describe('a link', () => {
     const quota = { bytesPerSecond: 1_000 }
     await operator.access.grant({ subject: limited.peerId, rights: ['read'], streams: 'chats', quota })
     succeeded(await writer.put('stream/chats/large', `"${'x'.repeat(100_000)}"`))
+    succeeded(await writer.post('stream/chats/large', '"small"')) // Signing reads the latest record.
     const own = await limited.openStream('chats')
+    const large = await linkTo('large', undefined, own)
+    const small = await linkTo('ada', undefined, own)
 
-    expect([await statusOf(await linkTo('large', undefined, own)), await statusOf(await linkTo('ada', undefined, own))])
-      .to.deep.equal([200, 429])
+    expect([await statusOf(large), await statusOf(small)]).to.deep.equal([200, 429])
   })
 
   it('appears in no log, metric or error', async () => {

@@ -450,7 +450,9 @@ export const TARGETS: readonly Target[] = [
   },
   {
     name: 'links',
-    samples: [Buffer.from(await signLink(nodes[0]!, { stream: CATALOG, key: 'key', signedMs: 1, untilMs: 60_000 }))],
+    samples: [
+      Buffer.from(await signLink(nodes[0]!, { stream: CATALOG, key: 'key', offset: '0_a_k0', untilMs: 60_000 }))
+    ],
     read: async bytes => {
       await checkLink(bytes.toString(), 'key', { verify: verifySignature, nowMs: 1 }).catch((err: unknown) => {
         if (!(err instanceof LoginError)) {

@@ -66,8 +66,11 @@ export async function checkPublishedPrograms (folder: string): Promise<void> {
     await operator.access.grant({ subject: '*', rights: ['append'], streams: '*' })
     for (const { title, name, stream, newKey } of PROGRAMS) {
       const key = newKey()
+      const url = `${writing}/v1/stream/${stream}/${key}`
+      const created = await fetch(url, { method: 'PUT', headers: { 'content-type': 'application/json' } })
+      deepStrictEqual(created.status, 201)
       const link = await (await operator.openStream(stream)).link(key)
-      await run(`${title}, with a link`, name, `${writing}/v1/stream/${stream}/${key}`, reading + link)
+      await run(`${title}, with a link`, name, url, reading + link)
     }
   } finally {
     await testnet.stop()

@@ -13,7 +13,7 @@ export const command = defineCommand('link <stream> <record-key>', 'print a path
   }),
   run: ({ stream: name, recordKey, until }) => async ({ client, terminal, output }) => {
     const stream = await client.openStream(name, { signal: terminal.interrupt })
-    const path = await stream.link(recordKey, until == null ? {} : { until })
+    const path = await stream.link(recordKey, { signal: terminal.interrupt, ...until == null ? {} : { until } })
     await output.result({ path }, path)
   }
 })

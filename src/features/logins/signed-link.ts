@@ -14,7 +14,7 @@ export const LINK_EXPIRED = 'The link has expired. Ask the application for a new
 
 const DOMAIN = 'catenary/link/1'
 /** The unused bits of the signature's last character must be zero, so that a holder can't make further links. */
-const FORM = /^(\w+)\.(\w+)\.([1-9]\d{0,14})\.([1-9]\d{0,14})\.([\w-]{85}[AQgw])$/
+const FORM = /^(\w+)\.(\w+)\.(\w{1,64})\.([1-9]\d{0,14})\.([\w-]{85}[AQgw])$/
 /** how far a signer's clock may be ahead of a node's, in ms */
 const AHEAD_MS_MAX = 60_000
 
@@ -24,8 +24,8 @@ export interface Link {
   /** the id of the whole stream */
   readonly stream: StreamId
   readonly key: string
-  /** when the link was signed, in ms since 1970 */
-  readonly signedMs: number
+  /** any offset of the key. It tells the key from all earlier and later keys of the same name */
+  readonly offset: string
   /** when the link expires, in ms since 1970 */
   readonly untilMs: number
 }
@@ -34,7 +34,7 @@ export interface Link {
 export async function signLink (signer: Signer, link: Omit<Link, 'signer'>): Promise<string> {
   const signature = toBase64Url(await signer.sign(signedBytes(link)))
 
-  return [signer.peerId, link.stream, link.signedMs, link.untilMs, signature].join('.')
+  return [signer.peerId, link.stream, link.offset, link.untilMs, signature].join('.')
 }
 
 /**
@@ -47,16 +47,16 @@ export async function checkLink (
   key: string,
   { verify, nowMs }: { readonly verify: VerifySignature, readonly nowMs: number }
 ): Promise<Link> {
-  const [, signer = '', stream = '', signed, until, signature] = FORM.exec(text) ?? []
+  const [, signer = '', stream = '', offset = '', until, signature] = FORM.exec(text) ?? []
   if (signature == null || !isPeerId(signer) || !isHashId(stream)) {
     throw new LoginError('The parameter link is not a link. Use the whole path that the application has signed')
   }
-  const link = { signer, stream, key, signedMs: Number(signed), untilMs: Number(until) }
+  const link = { signer, stream, key, offset, untilMs: Number(until) }
   if (nowMs >= link.untilMs) {
     throw new LoginError(LINK_EXPIRED)
   }
-  if (link.signedMs > nowMs + AHEAD_MS_MAX || link.untilMs - link.signedMs > LINK_MS_MAX) {
-    throw new LoginError("The link is dated ahead, or lasts for more than a day. Check its signer's clock")
+  if (link.untilMs > nowMs + LINK_MS_MAX + AHEAD_MS_MAX) {
+    throw new LoginError("The link lasts for more than a day. Check its signer's clock")
   }
   if (!await verify(signer, signedBytes(link), fromBase64Url(signature))) {
     throw new LoginError('The link is for another key, or was changed. Use the path that the application has signed')
@@ -65,6 +65,6 @@ export async function checkLink (
   return link
 }
 
-function signedBytes ({ stream, signedMs, untilMs, key }: Omit<Link, 'signer'>): Uint8Array {
-  return concat([fromText(DOMAIN), idToHash(stream), fromText(`${signedMs}.${untilMs}.${key}`)])
+function signedBytes ({ stream, offset, untilMs, key }: Omit<Link, 'signer'>): Uint8Array {
+  return concat([fromText(DOMAIN), idToHash(stream), fromText(`${offset}.${untilMs}.${key}`)])
 }

@@ -5,7 +5,6 @@
  */
 import { InvalidArgumentError } from '../../../base/errors.js'
 import { shown } from '../../../base/options.js'
-import { HttpError } from '../problem.js'
 import type { Height, StreamId } from '../../../chain/index.js'
 
 const HEIGHT_DIGITS = 16
@@ -39,24 +38,22 @@ export function checkIsOffset (text: string): void {
   }
 }
 
-/**
- * @param created - the height at which the key was created, if the offset has to be one of a key
- * @throws {InvalidArgumentError} if the text is no offset; {@link HttpError} if it is one of another partition or key
- */
-export function parseOffset (text: string, partition: StreamId, created?: Height): Offset {
-  const [, height, id, horizon = '0', ofKey] = OFFSET.exec(text) ?? []
+/** @throws {InvalidArgumentError} if the text is no offset */
+export function decodeOffset (text: string): Offset {
+  const [, height, , horizon = '0'] = OFFSET.exec(text) ?? []
   const offset = { height: Number(height), horizon: Number(horizon) }
   if (!Number.isSafeInteger(offset.height) || !Number.isSafeInteger(offset.horizon)) {
     throw invalidOffset(text)
   }
-  if (id !== partition.slice(-ID_CHARACTERS) || ofKey !== created?.toString()) {
-    throw new HttpError(
-      410,
-      'The offset belongs to another partition or key, or to a deleted one of the same name. Begin again with the offset -1'
-    )
-  }
 
   return offset
+}
+
+/** Returns true for an offset of a whole partition, or with `created`, of the key that was created at that height. */
+export function isOffsetOf (text: string, partition: StreamId, created?: Height): boolean {
+  const [, , id, , ofKey] = OFFSET.exec(text) ?? []
+
+  return id === partition.slice(-ID_CHARACTERS) && ofKey === created?.toString()
 }
 
 function invalidOffset (text: string): Error {

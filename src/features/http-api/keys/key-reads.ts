@@ -1,7 +1,8 @@
 /** Answers GET and HEAD for a key. Both need the permission `read`, because keys often name people. */
 import { InvalidArgumentError } from '../../../base/errors.js'
 import { BodyFormat, mediaTypeOf } from '../format/body-format.js'
-import { checkIsOffset, parseOffset } from '../format/offset.js'
+import { checkIsOffset, isOffsetOf } from '../format/offset.js'
+import { parseOffset } from '../format/parse-offset.js'
 import { HttpError } from '../problem.js'
 import { PageReader } from '../read/page-reader.js'
 import { NOW, readQueryOf, START } from '../read/read-query.js'
@@ -10,7 +11,6 @@ import { sendRecords } from '../read/stream-reads.js'
 import { KeyReader } from './key-reader.js'
 import { keyPositionHeaders, NO_SUCH_KEY } from './key-rules.js'
 import { needsRenewal, unlessExpired } from './key-state.js'
-import { LinkScope } from './link-scope.js'
 import { keyInPath, ServedKey, stateOfLatest } from './served-key.js'
 import type { Call } from '../call.js'
 import type { OpenRead } from '../read/open-reads.js'
@@ -37,7 +37,6 @@ export class KeyReads {
   readonly #runtime: HttpRuntime
   readonly #parts: ReadParts
   readonly #writes: Pick<KeyWrites, 'renew'>
-  readonly #links = new LinkScope()
 
   constructor (runtime: HttpRuntime, parts: ReadParts, writes: Pick<KeyWrites, 'renew'>) {
     this.#runtime = runtime
@@ -101,7 +100,7 @@ export class KeyReads {
     const { blocks: [latest], end } = await key.findNewest({ from: 0, limit: 1 }, read.signal)
     const state = unlessExpired(stateOfLatest(latest), this.#runtime.clock.nowMicros() / 1000)
     const { link } = read.call.caller
-    if (state == null || (link != null && !await this.#links.covers(link, key, state.created, read.signal))) {
+    if (state == null || (link != null && !isOffsetOf(link.offset, key.partition.id, state.created))) {
       throw new HttpError(404, NO_SUCH_KEY)
     }
 

@@ -2,12 +2,11 @@
  * A key that is served as a stream has its state in a header of its latest record. The last record of each request has
  * that header, so the state changes atomically with the data. docs/reference/formats.md describes the fields.
  */
-import { decodeRecord, encodeRecord, fromText } from '../../../chain/index.js'
+import { decodeRecord, encodeRecord, fromText, toText } from '../../../chain/index.js'
 import { isMediaType, JSON_TYPE } from '../../../chain/records/media-type.js'
 import { hasHeader } from '../../../chain/records/records.js'
 import { STATE_HEADER } from '../../../chain/records/state-header.js'
-import { bufferOf } from '../format/envelope.js'
-import { isExpiryTime } from '../write/write-headers.js'
+import { isExpiryTime } from '../format/expiry-time.js'
 import type { Height, RecordHeader, Timestamp } from '../../../chain/index.js'
 import type { StreamRecord } from '../../../client/read/stream-record.js'
 import type { ProducerHeaders } from '../write/write-headers.js'
@@ -133,7 +132,7 @@ export function needsRenewal ({ ttlSeconds, writtenMs }: KeyState, nowMs: number
 function textIn (headers: readonly RecordHeader[], wanted: string): string {
   const value = headers.findLast(({ name }) => name === wanted)?.value
 
-  return value == null ? '' : bufferOf(value).toString('latin1')
+  return value == null ? '' : toText(value)
 }
 
 function parseState (fields: URLSearchParams, producerName: string): NextState | undefined {

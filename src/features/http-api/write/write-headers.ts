@@ -6,6 +6,7 @@ import { shown } from '../../../base/options.js'
 import { isMediaType } from '../../../chain/records/media-type.js'
 import { ID_LENGTH_MAX } from '../../../client/write/write-options.js'
 import { headerOf } from '../call.js'
+import { isExpiryTime } from '../format/expiry-time.js'
 import { checkIsOffset } from '../format/offset.js'
 import { checkAccepted } from './accepted.js'
 import type { Call } from '../call.js'
@@ -15,8 +16,6 @@ const STREAM_SEQ_BYTES_MAX = 256
 /** A hash with this many characters has 132 bits. */
 const HASH_CHARACTERS = 22
 const TTL = /^(?:0|[1-9]\d{0,9})$/
-/** a time as in RFC 3339 */
-const TIME = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d{1,9})?(?:Z|[+-]\d\d:\d\d)$/i
 
 export interface ProducerHeaders {
   /** a hash of the producer's id and its user, so that no user can continue or fence the producer of another */
@@ -65,10 +64,6 @@ export function writeHeadersOf (call: Call): WriteHeaders {
 /** Returns a short hash of some texts, for a header that belongs to all of them. */
 export function shortHashOf (...texts: readonly string[]): string {
   return hash('sha256', JSON.stringify(texts), 'base64url').slice(0, HASH_CHARACTERS)
-}
-
-export function isExpiryTime (text: string): boolean {
-  return TIME.test(text) && !Number.isNaN(Date.parse(text))
 }
 
 function expiryIn (call: Call): Pick<WriteHeaders, 'ttlSeconds' | 'expiresAt'> {

@@ -216,6 +216,8 @@ describe('a link', () => {
 
   const endings: Record<string, (key: string) => Promise<unknown>> = {
     erased: async key => await (await operator.openStream('chats')).eraseKey(key, { delayMs: 0 }),
+    'erased without a tombstone': async key =>
+      await (await operator.openStream('chats')).eraseKey(key, { delayMs: 0, tombstone: false }),
     deleted: async key => succeeded(await writer.send('DELETE', `stream/chats/${key}`))
   }
   for (const [how, end] of Object.entries(endings)) {

@@ -9,12 +9,15 @@ import { NO_SUCH_KEY } from './key-rules.js'
 import { expiryOf, hasOnlyState, stateIn } from './key-state.js'
 import type { Clock } from '../../../base/clock.js'
 import type { Height } from '../../../chain/index.js'
+import type { OpenRead } from '../read/open-reads.js'
 import type { PageReader, Start } from '../read/page-reader.js'
 import type { Delivery } from '../read/page.js'
 import type { KeyState } from './key-state.js'
 import type { ServedKey } from './served-key.js'
 
-const CHECK_DUE = new ClosedError("The key's expiry has to be checked")
+const CHECK_DUE = new ClosedError("The key's state has to be checked")
+/** how soon a search is repeated if the nodes that it has asked didn't know of an erasure yet, in ms */
+const ERASED_CHECK_MS = 1_000
 
 /** A key that exists. */
 export interface LivingKey {
@@ -29,6 +32,7 @@ export interface KeyReaderOptions {
   readonly created: Height
   /** reads the key's records */
   readonly pages: PageReader
+  readonly read: Pick<OpenRead, 'isErased' | 'onCatalogChange'>
   /** returns the key's present state, and renews its TTL. It throws if the key doesn't exist */
   readonly load: () => Promise<LivingKey>
   readonly clock: Clock
@@ -102,14 +106,20 @@ export class KeyReader {
 
   /**
    * Yields the values that the partition's follower brings, and returns the state after them. It stops at anything else
-   * than whole requests for this key, and when the expiry has to be checked. The caller then searches for the state.
+   * than whole requests for this key, when the expiry has to be checked, and when the record with the state is erased.
+   * The caller then searches for the state.
    */
   async *#live ({ state: first, partitionEnd }: LivingKey, waiting: AbortSignal): AsyncGenerator<Delivery, KeyState> {
-    const { pages, clock } = this.#options
+    const { pages, read, clock } = this.#options
     const stopping = new AnySignal(waiting)
-    const checkMs = msUntilCheck(first, clock.nowMicros() / 1000)
+    const checkMs = read.isErased(first.height) ? ERASED_CHECK_MS : msUntilCheck(first, clock.nowMicros() / 1000)
     const disarm = checkMs === Infinity ? undefined : clock.after(checkMs, () => stopping.abort(CHECK_DUE))
     let state = first
+    read.onCatalogChange = () => {
+      if (read.isErased(state.height)) {
+        stopping.abort(CHECK_DUE)
+      }
+    }
     try {
       for await (const delivery of pages.follow(partitionEnd, stopping.signal)) {
         const next = stateAfter(delivery, state)
@@ -126,6 +136,7 @@ export class KeyReader {
       }
       return state
     } finally {
+      read.onCatalogChange = undefined
       disarm?.()
       stopping.release()
     }

@@ -87,7 +87,7 @@ export class KeyReads {
     }
     const { client } = call.caller
     const pages = new PageReader({ memory, followers, read, clock, partition, selection, horizon: 0, client, signal })
-    const reader = new KeyReader({ key, created, pages, load, clock, signal })
+    const reader = new KeyReader({ key, created, pages, read, load, clock, signal })
     const format = new BodyFormat({ ...settings, mediaType }, call.hasEnvelopes)
     const response = new ReadResponse({ read, format, origin: { horizon: 0, created }, cursor: query.cursor, clock })
     const sending = { read, reader, response, follow: (waiting: AbortSignal) => reader.follow(start, living, waiting) }

@@ -146,7 +146,7 @@ describe('a link', () => {
     const [path, text] = (await linkTo('ada')).split('?link=') as [string, string]
     const [peer, stream, offset, until, signature] = text.split('.') as [string, string, string, string, string]
     const notes = await operator.openStream('team/notes')
-    const ofHead = (await writer.send('HEAD', path)).offset!
+    const ofHead = (await writer.send('HEAD', path)).offset
     const forge = async (untilMs: number): Promise<string> =>
       await signLink(signer, { stream: chats.id, key: 'ada', offset: ofHead, untilMs })
     const now = Date.now()

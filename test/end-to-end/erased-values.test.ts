@@ -82,6 +82,43 @@ describe('an erasure', () => {
     expect((await collect(target.stream())).map(block => block.text())).to.deep.equal(['consent given', ''])
   })
 
+  it('removes the value from open views without a tombstone, in a target too, and after a lock', async () => {
+    const source = await operator.createStream('people', { keyIndex: true, partitions: 2 })
+    const target = await operator.createStream('mirror', { compact: true, partitions: 2 })
+    const keys = ['ada', 'alan', 'bob', 'eve', 'grace', 'joan']
+    for (const key of [...keys, ...keys]) {
+      await source.table().put(key, 'an address')
+    }
+    await source.lock()
+    await source.pipe(target, { name: 'copy' })
+    await target.compact()
+    const views = [await source.table().view(), await target.table().view()]
+
+    // Each height is in both partitions, so a view must not confuse them.
+    for (const [index, key] of keys.entries()) {
+      await source.eraseKey(key, { ...NOW, tombstone: false })
+      await source.erasures.gone()
+      await cluster.sleep(6_000)
+      const left = keys.slice(index + 1)
+      expect(views.map(view => [...view.keys()].sort())).to.deep.equal([left, left])
+    }
+    await Promise.all(views.map(async view => await view.close()))
+  })
+
+  it('leaves the value in a view while it is pending, and leaves a later value of the key', async () => {
+    const stream = await operator.createStream('moved', { keyIndex: true })
+    const old = await stream.table().put('ada', 'old')
+    const pending = await stream.table().put('alan', 'pending')
+    await stream.table().put('ada', 'new')
+    const view = await stream.table().view()
+    await stream.erase([old], NOW)
+    await stream.erase([pending])
+    await cluster.sleep(6_000)
+
+    expect([...view.values()].map(record => record.text())).to.deep.equal(['new', 'pending'])
+    await view.close()
+  })
+
   it('hides the record on a node that was frozen meanwhile, however that node is asked', async () => {
     const stream = await operator.createStream('frozen', { keyIndex: true })
     const { token } = await stream.append({ key: 'ada', value: 'a secret' })

@@ -78,7 +78,7 @@ export const eraseCommand = defineCommand<EraseArguments>(
           type: 'boolean',
           default: true,
           describe:
-            'with --record-key alone, in a stream with a key index: first delete the key, so that views drop its value. The tombstone contains the key; --no-tombstone omits it'
+            'with --record-key alone, in a stream with a key index: first delete the key, so that consumers drop its value. The tombstone contains the key; --no-tombstone omits it'
         })
         .option(
           'reference',

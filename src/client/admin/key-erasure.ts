@@ -32,8 +32,8 @@ const PARTITIONS_AT_ONCE = 8
 
 export interface EraseKeyOptions extends EraseOptions {
   /**
-   * In a stream with a key index, first delete the key by writing a tombstone, so that the table's views drop its
-   * value. That needs the permission `append`. The tombstone contains the key, and stays even if the erasure is
+   * In a stream with a key index, first delete the key by writing a tombstone, so that the table's consumers drop
+   * its value. That needs the permission `append`. The tombstone contains the key, and stays even if the erasure is
    * canceled @default true
    */
   readonly tombstone?: boolean | undefined
@@ -213,7 +213,7 @@ export async function checkErasure (
 }
 
 /**
- * Deletes a key from a table by writing a tombstone, because the table's views wouldn't notice an erasure. Returns the
+ * Deletes a key from a table by writing a tombstone, because its consumers wouldn't notice an erasure. Returns the
  * tombstone's height; undefined if the partition has no key index, or is locked.
  */
 export async function deleteKey (

@@ -1,7 +1,9 @@
 import { AnySignal } from '../../../base/abort.js'
 import { ClosedError } from '../../../base/errors.js'
 import { toHex } from '../../../chain/index.js'
+import { FollowedErasures } from './followed-erasures.js'
 import { tableKeyOf } from './table-watch.js'
+import type { Partition } from '../../../client/partition.js'
 import type { StreamRecord } from '../../../client/read/stream-record.js'
 import type { TableChange, TableKey } from './table-watch.js'
 
@@ -13,31 +15,45 @@ const BYTES_MARK = '\ud800'
 
 /**
  * A table in memory: a read-only map from each key to its latest record. It follows the stream, so it lags a moment
- * behind writes, and longer while the stream is unavailable. If the view can no longer follow the stream, every use of
- * it throws the reason.
+ * behind writes, and longer while the stream is unavailable. It drops an erased record about five seconds after the
+ * erasure is due. If the view can no longer follow the stream, every use of it throws the reason.
  */
 export class TableView<T = unknown> implements Iterable<[TableKey, StreamRecord<T>]> {
   readonly #following: AnySignal
+  readonly #erasures: FollowedErasures
   #records = new Map<string, StreamRecord<T>>()
-  #ended: Promise<void> = Promise.resolve()
+  /** the map that gets the changes. It differs from `#records` while the table is being loaded */
+  #changing = new Map<string, StreamRecord<T>>()
+  #ended: Promise<unknown> = Promise.resolve()
   #failure: { readonly err: unknown } | undefined
 
-  private constructor (signal: AbortSignal | undefined) {
+  private constructor (partitions: readonly Partition[], signal: AbortSignal | undefined) {
     this.#following = new AnySignal(signal)
+    this.#erasures = new FollowedErasures(partitions)
   }
 
   /** Opens a view, and resolves once it has loaded the table. @internal */
   static async open<T> (
+    partitions: readonly Partition[],
     watch: (signal: AbortSignal) => AsyncIterable<TableChange<T>>,
     signal: AbortSignal | undefined
   ): Promise<TableView<T>> {
-    const view = new TableView<T>(signal)
+    const view = new TableView<T>(partitions, signal)
+    const following = view.#following
     const ready = Promise.withResolvers<void>()
-    view.#ended = view.#follow(watch(view.#following.signal), ready.resolve).catch((err: unknown) => {
-      view.#failure = { err }
+    const fail = (err: unknown): void => {
+      view.#failure ??= { err }
+      view.#records.clear()
+      view.#changing.clear()
+      following.abort(err as Error)
       ready.reject(err)
-    }).finally(() => {
-      view.#following.release()
+    }
+    // The watch of a locked stream ends, but its records can still be erased.
+    view.#ended = Promise.all([
+      view.#follow(watch(following.signal), ready.resolve).catch(fail),
+      view.#erasures.follow(() => view.#dropErased(), following.signal).catch(fail)
+    ]).finally(() => {
+      following.release()
     })
     await ready.promise
 
@@ -84,11 +100,8 @@ export class TableView<T = unknown> implements Iterable<[TableKey, StreamRecord<
 
   /** Stops following the stream. */
   async close (): Promise<void> {
-    const err = new ClosedError('the view is closed', { retryable: false })
-    this.#following.abort(err)
+    this.#following.abort(new ClosedError('the view is closed', { retryable: false }))
     await this.#ended
-    this.#failure ??= { err }
-    this.#records = new Map()
   }
 
   get #current (): ReadonlyMap<string, StreamRecord<T>> {
@@ -101,21 +114,34 @@ export class TableView<T = unknown> implements Iterable<[TableKey, StreamRecord<
 
   /** Applies changes to the view. After a reset, the old content stays visible until the new content is complete. */
   async #follow (changes: AsyncIterable<TableChange<T>>, onReady: () => void): Promise<void> {
-    let records = new Map<string, StreamRecord<T>>()
     for await (const change of changes) {
       switch (change.type) {
         case 'put':
-          records.set(nameOf(change.key), change.record.detached())
+          if (this.#erasures.has(change.record)) {
+            this.#changing.delete(nameOf(change.key))
+          } else {
+            this.#changing.set(nameOf(change.key), change.record.detached())
+          }
           break
         case 'delete':
-          records.delete(nameOf(change.key))
+          this.#changing.delete(nameOf(change.key))
           break
         case 'reset':
-          records = new Map()
+          this.#changing = new Map()
           break
         case 'ready':
-          this.#records = records
+          this.#records = this.#changing
           onReady()
+      }
+    }
+  }
+
+  #dropErased (): void {
+    for (const records of new Set([this.#records, this.#changing])) {
+      for (const [name, record] of records) {
+        if (this.#erasures.has(record)) {
+          records.delete(name)
+        }
       }
     }
   }

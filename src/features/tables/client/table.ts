@@ -303,7 +303,7 @@ export class Table<T = unknown, In = InputOf<T>> {
   async view (options?: KeysOptions): Promise<TableView<T>> {
     const { signal } = TABLE_OPTIONS.view.of(options)
 
-    return await TableView.open(signal => this.watch({ ...options, signal }), signal)
+    return await TableView.open(this.#partitions.all, signal => this.watch({ ...options, signal }), signal)
   }
 
   /** Runs `work` after the earlier calls that concern a key, and before the later ones. @internal */

@@ -22,7 +22,7 @@ import { currentSettingsOf } from './routing/metadata-cache.js'
 import { Reader } from './read/reader.js'
 import { Partition } from './partition.js'
 import { Partitions } from './partitions/partitions.js'
-import { mayErase } from './authors/erasers.js'
+import { mayEraseUntil } from './authors/erasers.js'
 import { askAbout } from './ask-about.js'
 import type { SegmentId, Settings, StreamId } from '../chain/index.js'
 import type { LookupAnswer, LookupKey } from '../protocols/directory/service.js'
@@ -187,7 +187,8 @@ export class StreamHandles<S extends CoreStream> {
         }
       },
       submit: async (order, signal, options) => this.#parts.catalog.command(order, signal, options),
-      mayErase: async (peer, signal) => await mayErase(this.#context, this.#parts.catalog, { stream, peer }, signal),
+      mayEraseUntil: async (peer, signal) =>
+        await mayEraseUntil(this.#context, this.#parts.catalog, { stream, peer }, signal),
       catalog: this.#parts.catalog,
       streams: this.#parts.streams
     }, settings)

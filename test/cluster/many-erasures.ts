@@ -53,7 +53,9 @@ export class ManyErasures {
     const unmount = mountStore(BACKUP, run.#store)
     try {
       const heights = await run.#write()
+      await run.#eraseAsFormerOfficer()
       await run.#erase(heights)
+      await run.#readTombstone()
       await run.#forward()
       await run.#list(heights)
       await run.#restart()
@@ -90,6 +92,24 @@ export class ManyErasures {
     this.#report(`wrote ${2 * this.#count} records, copied some with a pipeline, and backed both streams up`)
 
     return heights
+  }
+
+  /** Erases a key of a table with a key that then loses its permission. */
+  async #eraseAsFormerOfficer (): Promise<void> {
+    const client = this.#client
+    const table = (await client.createStream('addresses', { compact: true })).table()
+    await table.put('ada', 'an address', { sign: true })
+    const officer = await this.#cluster.connect()
+    await client.access.grant({ subject: officer.peerId, rights: ['admin'], streams: 'addresses' })
+    await (await officer.openStream('addresses')).eraseKey('ada', { delayMs: 0 })
+    await client.access.revoke({ subject: officer.peerId, streams: 'addresses' })
+    await officer.close()
+  }
+
+  async #readTombstone (): Promise<void> {
+    const table = (await this.#open('addresses')).table()
+    expect(await table.get('ada', { authors: [this.#client.peerId] })).to.equal(undefined)
+    this.#report("a reader with authors accepts a former officer's tombstone")
   }
 
   async #erase (heights: readonly number[]): Promise<void> {

@@ -40,7 +40,7 @@ export interface Divisible<B> extends Run {
 
 /** The partition whose records are checked. */
 export interface CheckedRecords extends PastRecords {
-  /** Returns the time up to which a peer could erase in this partition; -Infinity if it isn't known to have. */
+  /** Returns the time up to which a peer could erase in this partition; 0 if it isn't known to have. */
   readonly mayEraseUntil: (peer: string, signal: AbortSignal) => Promise<Timestamp>
 }
 

@@ -1,6 +1,5 @@
 import { ANY_HORIZON } from '../read/stream-reads.js'
 import { AuthorCheck } from './author-check.js'
-import { mayEraseUntil } from './erasers.js'
 import type { Clock } from '../../base/clock.js'
 import type { Height, Settings, StreamId } from '../../chain/index.js'
 import type { StreamRecord } from '../read/stream-record.js'
@@ -54,7 +53,7 @@ export class PartitionAuthors {
     const past: CheckedRecords = {
       id,
       settings,
-      mayEraseUntil: async (peer, signal) => await mayEraseUntil(context, peer, signal),
+      mayEraseUntil: context.mayEraseUntil,
       clock: this.#clock,
       heightAt: async (time, signal) => await reads.heightAt(1000 * time.getTime(), false, signal),
       read: (...range) => plan.selector == null ? this.#readAll(reads, ...range) : this.#readSelected(plan, ...range)

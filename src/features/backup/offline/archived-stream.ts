@@ -243,7 +243,7 @@ export class ArchivedStream {
       id: this.id,
       settings: this.settings,
       clock: this.#parts.clock,
-      mayEraseUntil: async () => -Infinity, // Only a cluster knows its permissions.
+      mayEraseUntil: async () => 0, // Only a cluster knows its permissions.
       heightAt: async (time, signal) => await this.heightAt(time, { signal }),
       read: (from, until, signal) => this.batches({ from, until, signal })
     }, authors)

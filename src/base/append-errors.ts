@@ -50,6 +50,21 @@ export class ProducerForgottenError extends CatenaryError {
   }
 }
 
+/**
+ * A master has refused the copy of a record, because the search of an erasure may not have seen that record. Pipelines
+ * and groups handle this error: they read the record again, and send `readSince` with their next copies.
+ */
+export class StaleCopyError extends CatenaryError {
+  static override readonly declares: Declaration = {
+    name: 'StaleCopyError',
+    wireCode: 86,
+    fields: { height: 'number', readSince: 'number' }
+  }
+  constructor (readonly height: number, readonly readSince: number) {
+    super(`The record at height ${height} may have been read before an erasure. Read it again before you copy it`)
+  }
+}
+
 /** `expectTail` isn't the last record's token. `tail` is that token, or empty in a stream without data. */
 export class TailMismatchError extends CatenaryError {
   static override readonly declares: Declaration = {

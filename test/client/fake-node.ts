@@ -877,6 +877,10 @@ export class FakeConnector implements NodeConnector {
     return { pipelines: [] }
   }
 
+  async fenceCopies (): Promise<Record<string, never>> {
+    return {}
+  }
+
   async addCopier (): Promise<boolean> {
     return true
   }

@@ -3,18 +3,26 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { expect } from 'chai'
-import { InvalidArgumentError, NotAllowedError } from '../../src/base/errors.js'
+import { BusyError, InvalidArgumentError, NotAllowedError, StaleCopyError } from '../../src/base/errors.js'
 import { idToHash, reportLines } from '../../src/chain/index.js'
 import { encodeRuns } from '../../src/chain/run-codec.js'
 import { erasureStateOf } from '../../src/client/admin/erasure-state.js'
+import { bytesFor } from '../../src/client/write/record-input.js'
+import { SequenceWriter } from '../../src/client/write/sequence-writer.js'
+import { CatalogActor } from '../../src/cluster/catalog.js'
 import { openStore } from '../../src/features/archive/store/open-store.js'
 import { backup, restore } from '../../src/features/backup/index.js'
+import { DeadLetters } from '../../src/features/groups/client/dead-letters.js'
+import { producerOf } from '../../src/features/pipelines/client/own-stream.js'
+import { CopierService } from '../../src/features/pipelines/node/copier-service.js'
+import { NodeAppendService } from '../../src/node/services/append-service.js'
 import { filesWith } from '../cluster/data-files.js'
 import { erasedInCluster, leftInCluster } from '../cluster/erasure-reports.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { restoredCluster } from '../cluster/restored-cluster.js'
 import { runCommand } from '../cluster/run-command.js'
 import { VirtualCluster } from '../cluster/virtual-cluster.js'
+import { patch } from '../simulation/patch.js'
 import type { Client, Stream, StreamSettings } from '../../src/api/surface.js'
 import type { CatalogChange } from '../../src/chain/index.js'
 
@@ -49,6 +57,8 @@ describe('the report of an erasure', function () {
   const submit = async (node: number, change: CatalogChange): Promise<unknown> =>
     await cluster.time.within('a command', cluster.world.machines[node]!.life!.core!.client().admin[2].command(change))
   const catenary = async (line: string): ReturnType<typeof runCommand> => await runCommand(cluster, line.split(' '))
+
+  const textsOf = async (stream: Stream): Promise<string[]> => (await stream.poll()).map(block => block.text())
 
   /** Copies all records of a stream, and stops the pipeline. */
   async function copy (source: Stream, target: Stream): Promise<void> {
@@ -91,7 +101,7 @@ describe('the report of an erasure', function () {
     expect((await mails.poll()).map(block => block.text())).to.deep.equal(['bob'])
   })
 
-  it('waits for a result that is still being made', async () => {
+  it("doesn't wait for a result that is still being made, and refuses it", async () => {
     const invoices = await create('invoices')
     const stop = new AbortController()
     const mapping = Promise.withResolvers<void>()
@@ -106,13 +116,27 @@ describe('the report of an erasure', function () {
     })
     await cluster.sleep(2_000)
     await orders.eraseKey('ada', NOW)
-    await cluster.sleep(40_000)
-    expect(leftInCluster(await orders.erasures.report())).to.deep.equal(['invoices: two nodes have to find the copies'])
-    mapping.resolve()
     await orders.erasures.gone()
-    expect(cluster.filesWith(SECRET)).to.deep.equal([])
+    mapping.resolve()
+    await eventually('the other result is written', async () => (await invoices.poll()).length > 0)
+    expect([cluster.filesWith(SECRET), await textsOf(invoices)]).to.deep.equal([[], ['bob']])
     stop.abort()
     await piping
+  })
+
+  it("erases the copies, but isn't done until the target's nodes confirm that they refuse further ones", async () => {
+    const invoices = await create('invoices')
+    await copy(orders, invoices)
+    const undo = patch(CopierService.prototype, 'fenceCopies', () => async () => {
+      throw new BusyError('The catalog is unavailable')
+    })
+    await orders.eraseKey('ada', NOW)
+    await cluster.sleep(40_000)
+    undo()
+    expect(cluster.filesWith(SECRET)).to.deep.equal([])
+    expect(leftInCluster(await orders.erasures.report())).to.deep.equal(['invoices: two nodes have to find the copies'])
+
+    await orders.erasures.gone()
   })
 
   it('lets one node neither destroy a record nor hide a copy', async () => {
@@ -160,35 +184,138 @@ describe('the report of an erasure', function () {
     await orders.erasures.gone()
   })
 
-  it('erases a copy that a frozen pipeline writes after the erasure is done', async () => {
-    const invoices = await create('invoices')
-    const frozen = await cluster.connect()
-    await client.access.grant({ subject: frozen.peerId, rights: ['admin', 'create'], streams: '*' })
-    const stop = new AbortController()
-    const mapping = Promise.withResolvers<void>()
-    const piping = (await frozen.openStream('orders')).pipe(await frozen.openStream('invoices'), {
-      name: 'slow',
-      signal: stop.signal,
-      map: async block => {
-        const value = block.text()
-        await mapping.promise
-        return { value }
+  describe('with a copier that is frozen until the erasure is done', () => {
+    let frozen: Client
+    let invoices: Stream
+    let stop: AbortController
+
+    beforeEach(async () => {
+      invoices = await create('invoices')
+      frozen = await cluster.connect()
+      stop = new AbortController()
+      await client.access.grant({ subject: frozen.peerId, rights: ['admin', 'create'], streams: '*' })
+    })
+
+    const cutOff = (): void =>
+      cluster.file.nodes.forEach(({ peerId }) => cluster.world.network.cut(frozen.peerId, peerId))
+
+    /** Lets a pipeline read a stream, and only write its results after `erase`. Returns its end. */
+    async function pipeAround (source: Stream, erase: () => Promise<unknown>): Promise<{ piping: Promise<unknown> }> {
+      const mapping = Promise.withResolvers<void>()
+      const piping = (await frozen.openStream(source.name)).pipe(await frozen.openStream('invoices'), {
+        name: 'slow',
+        signal: stop.signal,
+        map: async block => {
+          const value = block.text()
+          await mapping.promise
+          return { value }
+        }
+      })
+      await cluster.sleep(2_000)
+      cutOff()
+      mapping.resolve()
+      await erase()
+      await source.erasures.gone()
+      cluster.world.network.healAll()
+
+      return { piping }
+    }
+
+    async function expectOnlyBob (piping: Promise<unknown>): Promise<void> {
+      await eventually('the other result is written', async () => (await textsOf(invoices)).includes('bob'))
+      stop.abort()
+      await piping
+      expect([cluster.filesWith(SECRET), await textsOf(invoices)]).to.deep.equal([[], ['bob']])
+      expect(await invoices.erasures.list()).to.deep.equal([])
+    }
+
+    it("refuses a pipeline's copy, and lets the pipeline continue", async () => {
+      const { piping } = await pipeAround(orders, async () => await orders.eraseKey('ada', NOW))
+
+      await expectOnlyBob(piping)
+    })
+
+    it("refuses the copy of a record that a compaction has hidden from the search, but not a survivor's", async () => {
+      const people = await create('people', { compact: true })
+      await people.append({ key: 'ada', value: SECRET })
+      await people.append({ key: 'bob', value: 'bob' })
+      const { piping } = await pipeAround(people, async () => {
+        await people.append({ key: 'ada', value: 'moved' })
+        await people.compact()
+        await people.eraseKey('ada', { ...NOW, tombstone: false })
+        await orders.eraseKey('ada', NOW)
+        await orders.erasures.gone()
+      })
+      await expectOnlyBob(piping)
+
+      const stale = new SequenceWriter(invoices.parts.first, producerOf('slow', people.id), { follows: 0 })
+      stale.write(bytesFor('records')({ value: SECRET }), 1)
+      expect(await failureOf(stale.drained())).to.be.instanceOf(StaleCopyError).and.include({ height: 0 })
+      stale.close()
+    })
+
+    it('erases the copy if a malicious master accepts it', async () => {
+      let isAppending = false
+      const undo = [
+        patch(NodeAppendService.prototype, 'append', right =>
+          async function (this: NodeAppendService, ...request) {
+            isAppending = true
+            const appending = right.apply(this, request)
+            isAppending = false
+            return await appending
+          }),
+        patch(CatalogActor.prototype, 'erasedIn', right =>
+          function (this: CatalogActor, ...question) {
+            return isAppending ? [] : right.apply(this, question)
+          })
+      ]
+      try {
+        const { piping } = await pipeAround(orders, async () => await orders.erase([0], NOW))
+        await eventually('the late copy is erased', async () => (await invoices.erasures.list()).length > 0)
+        await orders.erasures.gone()
+        expect([cluster.filesWith(SECRET), await textsOf(invoices)]).to.deep.equal([[], ['bob']])
+        stop.abort()
+        await piping
+      } finally {
+        undo.forEach(restore => restore())
       }
     })
-    await cluster.sleep(2_000)
-    const { network } = cluster.world
-    cluster.file.nodes.forEach(({ peerId }) => network.cut(frozen.peerId, peerId))
-    mapping.resolve()
-    await orders.eraseKey('ada', NOW)
-    await orders.erasures.gone()
 
-    network.healAll()
-    await eventually('the copies are written', async () => (await invoices.tail()).end >= 2)
-    await eventually('the late copy is erased', async () => (await invoices.erasures.list()).length > 0)
-    await orders.erasures.gone()
-    expect([cluster.filesWith(SECRET), (await invoices.poll()).map(block => block.text())]).to.deep.equal([[], ['bob']])
-    stop.abort()
-    await piping
+    for (const isTrimmed of [false, true]) {
+      it(`refuses the dead letter of a record that is ${isTrimmed ? 'trimmed' : 'erased'}`, async () => {
+        const source = (await frozen.openStream('orders')).parts.first
+        const letter = { height: 0, token: '', deliveries: 1, reason: 'failed', timestamp: 0, isUncertain: false }
+        let letters = [letter]
+        let erasing: Promise<void> | undefined
+        const erase = async (): Promise<void> => {
+          if (isTrimmed) {
+            await trimAll(orders)
+          }
+          await orders.eraseKey('ada', NOW)
+          await orders.erasures.gone()
+        }
+        const copier = await DeadLetters.open({
+          group: 'mail',
+          source,
+          target: 'invoices',
+          streams: source.context.streams,
+          context: source.context,
+          list: async () => letters,
+          settle: async () => {
+            letters = []
+          },
+          admit: async () => {
+            erasing ??= erase()
+            await erasing
+          }
+        }, stop.signal)
+        await copier.copyAll(stop.signal)
+
+        expect([cluster.filesWith(SECRET), letters]).to.deep.equal([[], []])
+        // Of a trimmed record, the dead letter only has the origin.
+        expect(await textsOf(invoices)).to.deep.equal(isTrimmed ? [''] : [])
+      })
+    }
   })
 
   it('waits for a removed target until it is purged, and asks for an erasure in its own targets', async () => {

@@ -48,6 +48,7 @@ const SAMPLES: readonly CatenaryError[] = [
   new errors.CompactionError('the disk is full'),
   new errors.ArchiveUnavailableError('s3://logs/prod', 'the connection was reset'),
   new errors.ArchiveDamagedError('streams/a/0000000001-', 'it is not listed', 10, 20),
+  new errors.StaleCopyError(7, 20),
   new errors.ProducerForgottenError('ab'.repeat(16)),
   new errors.TailMismatchError('a.b', ''),
   new errors.KeyConflictError(3, 7),

@@ -83,6 +83,8 @@ export interface AppendQueueOptions extends ProducerHistoryOptions {
    * @default they are accepted with any number of partitions
    */
   readonly partitions?: number | undefined
+  /** as in `AppendRequest` */
+  readonly readSince?: Height | undefined
 }
 
 /** What a queue needs from its client. */
@@ -469,6 +471,7 @@ export class AppendQueue {
       proof,
       traceparent,
       producerName: this.#producerName,
+      readSince: this.#options.readSince,
       partitions: this.#options.partitions
     }
 

@@ -47,6 +47,8 @@ export interface Producer {
   readonly isSearched?: boolean
   /** signs each record with the client's key @default false */
   readonly sign?: boolean
+  /** for copies: the value of the last `StaleCopyError` before their originals were read @default 0 */
+  readonly readSince?: Height | undefined
 }
 
 /**
@@ -250,7 +252,7 @@ export async function appendFrame (
 
 function queueOf (
   { context }: WrittenPartition,
-  { producerName, deadlineMs = DEADLINE_MS, isSearched }: Omit<Producer, 'producer'>,
+  { producerName, deadlineMs = DEADLINE_MS, isSearched, readSince }: Omit<Producer, 'producer'>,
   onSettled: () => void
 ): AppendQueue {
   const { clock, backoff } = context.options
@@ -259,7 +261,7 @@ function queueOf (
   return new AppendQueue(
     context,
     producerName,
-    { deadlineMs, answerTimeoutMs: ANSWER_TIMEOUT_MS, clock, backoff, resumes },
+    { deadlineMs, answerTimeoutMs: ANSWER_TIMEOUT_MS, clock, backoff, resumes, readSince },
     onSettled
   )
 }

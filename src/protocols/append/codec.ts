@@ -51,6 +51,7 @@ export function encodeAppendRequest (id: number, request: AppendRequest): [Uint8
     partitions: request.partitions,
     timeoutMs: request.timeoutMs,
     hasIds: request.hasIds,
+    readSince: request.readSince,
     codec: frame.pack == null ? frame.codec : undefined,
     frame: NO_BYTES
   })
@@ -86,6 +87,7 @@ export function decodeAppendRequest (bytes: Uint8Array): ArrivedAppend {
     ack: pb.ack ?? 'quorum',
     follows: pb.follows,
     ...pb.mayBeFrom == null ? {} : { mayBeFrom: pb.mayBeFrom },
+    ...pb.readSince == null ? {} : { readSince: pb.readSince },
     producerName: pb.producerName,
     expectTail: pb.expectEmpty ? 'empty' : pb.expectTail,
     ...pb.conditions.length === 0 ? {} : { expectKey: pb.conditions },

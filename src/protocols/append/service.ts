@@ -48,6 +48,8 @@ export interface AppendRequest {
   readonly mayBeFrom?: Height
   /** the producer's last block below `mayBeFrom`, in case the master's table has evicted it; only in this process */
   readonly recalled?: LastBlock | undefined
+  /** for copies: their originals were read after the catalog had reached this height @default 0 */
+  readonly readSince?: Height | undefined
   /** the producer's name: its id is SHA-256(peer id, name) cut to 16 bytes */
   readonly producerName: string
   /** expected hash of the stream's last data block, `empty` if it has none: otherwise the append fails */

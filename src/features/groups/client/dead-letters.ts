@@ -25,11 +25,13 @@ import { AnySignal, unlessAborted } from '../../../base/abort.js'
 import { warn } from '../../../base/warn.js'
 import {
   CompactedError,
+  ErasedError,
   InvalidArgumentError,
   LostRecordsError,
   ProducerForgottenError,
   SequenceGapError,
   SequenceTakenError,
+  StaleCopyError,
   TrimmedError
 } from '../../../base/errors.js'
 import { splitAtGaps } from '../rules/nearby.js'
@@ -135,6 +137,8 @@ export class DeadLetters {
    * deliver it once more.
    */
   #uncertainSince: ReadonlyMap<Height, number> = new Map()
+  /** the value of the last `StaleCopyError` */
+  #readSince: Height | undefined
   /** aborts when the next round of copying should begin without a pause */
   #woken = new AbortController()
   /** Two concurrent rounds would make each other's batches fail, and then write every letter separately. */
@@ -220,10 +224,19 @@ export class DeadLetters {
    * the group may deliver once more. Such a letter is only copied after it has been uncertain for `UNCERTAIN_MS`.
    */
   async copyAll (signal: AbortSignal): Promise<void> {
-    await unlessAborted(this.#rounds.add(async () => await this.#copyRound(signal)), signal)
+    await unlessAborted(this.#rounds.add(async () => await this.#copyUntilFresh(signal)), signal)
   }
 
-  async #copyRound (signal: AbortSignal): Promise<void> {
+  /** Repeats a round in which the target has refused copies, because their blocks were read before an erasure. */
+  async #copyUntilFresh (signal: AbortSignal): Promise<void> {
+    let readSince: Height | undefined
+    do {
+      readSince = this.#readSince
+      await this.#copyRound(readSince, signal)
+    } while (readSince !== this.#readSince)
+  }
+
+  async #copyRound (readSince: Height | undefined, signal: AbortSignal): Promise<void> {
     const failures: unknown[] = []
     // The letters are sorted by height, so that a single producer can usually write all of them.
     let left = this.#certain(await this.#options.list(signal)).sort((a, b) => a.height - b.height)
@@ -236,7 +249,8 @@ export class DeadLetters {
         producerName,
         producer: pipelineProducerId(producerName),
         deadlineMs: DEADLINE_MS,
-        isSearched: true
+        isSearched: true,
+        readSince
       }
       const refused: DeadLetter[] = []
       // The blocks are read again for each producer, because their data may have been erased meanwhile.
@@ -335,7 +349,13 @@ export class DeadLetters {
           refused.push(copy.letter)
         }
       } catch (err) {
-        failures.push(err) // A dead letter that can't be copied must not hold up the others.
+        if (err instanceof ErasedError) {
+          written.push(copy) // Nothing is left to copy.
+        } else if (err instanceof StaleCopyError) {
+          this.#readSince = err.readSince
+        } else {
+          failures.push(err) // A dead letter that can't be copied must not hold up the others.
+        }
       }
     }
     if (written.length > 0) {

@@ -10,11 +10,13 @@ import { AnySignal, unlessAborted } from '../../../base/abort.js'
 import { pause, withDeadline } from '../../../base/deadline.js'
 import {
   DeadlineError,
+  ErasedError,
   LostRecordsError,
   PipelineStoppedError,
   ProducerForgottenError,
   SequenceGapError,
   SequenceTakenError,
+  StaleCopyError,
   TrimmedError
 } from '../../../base/errors.js'
 import { inParallel, throwFirstFailure } from '../../../base/in-parallel.js'
@@ -83,11 +85,13 @@ const MAP_TRIES = 6
 
 /**
  * Returns true for an error after which the pipeline reads its position again and continues. That is the case if
- * another instance has written, a recovery has cut off blocks, or a stream is temporarily unreachable.
+ * another instance has written, a recovery has cut off blocks, an erasure has overtaken a result, or a stream is
+ * temporarily unreachable.
  */
 function isPassing (err: unknown): boolean {
   return err instanceof HeldElsewhere || err instanceof SequenceGapError || err instanceof SequenceTakenError ||
     err instanceof ProducerForgottenError || err instanceof LostRecordsError ||
+    err instanceof ErasedError || err instanceof StaleCopyError ||
     (err instanceof Error && 'retryable' in err && isRetryable(err))
 }
 
@@ -139,13 +143,21 @@ export class PartitionPipeline {
     }
     let attempts = 0
     let isInCluster: boolean | undefined
+    let readSince: Height | undefined
 
     await retry(async () => {
       const isStart = attempts++ === 0
       const own = await openPipelineStream({ target, name, streams }, signal)
       const lock = await PipelineLock.take(own, instance, isStart, signal)
       isInCluster ??= await addCopier(target, { source: source.id, name, kind: 'pipeline' }, signal)
-      await new Run({ ...this.#options, isInCluster }, lock, signal).work(begin, closing)
+      try {
+        await new Run({ ...this.#options, isInCluster, readSince }, lock, signal).work(begin, closing)
+      } catch (err) {
+        if (err instanceof StaleCopyError) {
+          readSince = err.readSince
+        }
+        throw err
+      }
     }, { firstMs: 50, maxMs: 2_000, clock: this.#clock, signal, isFinal: err => !isPassing(err) }).catch(
       (err: unknown) => {
         if (!signal.aborted) {
@@ -189,6 +201,8 @@ export class PartitionPipeline {
 interface RunOptions extends PartitionPipelineOptions {
   /** true if the source belongs to the target's cluster, whose nodes then pass its erasures on */
   readonly isInCluster: boolean
+  /** the value of the last `StaleCopyError` before this run */
+  readonly readSince: Height | undefined
 }
 
 /** The work of an instance while it has the lock. */
@@ -283,11 +297,12 @@ class Run {
   }
 
   async #open (index: number): Promise<TargetLane> {
-    const { name, source, targets, sign } = this.#options
+    const { name, source, targets, sign, readSince } = this.#options
     const onFailure = (err: Error): void => {
       this.#fail(err)
     }
-    const options = { name, producer: { ...producerOf(name, source.id), sign }, target: targets[index]!, onFailure }
+    const producer = { ...producerOf(name, source.id), sign, readSince }
+    const options = { name, producer, target: targets[index]!, onFailure }
     const lane = await TargetLane.open(
       options,
       this.#noted.targets[index] ?? UNWRITTEN,

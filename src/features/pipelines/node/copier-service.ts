@@ -1,13 +1,26 @@
 /** Records and lists the streams to which pipelines and groups copy a stream. */
-import { InvalidArgumentError } from '../../../base/errors.js'
+import { BusyError, InvalidArgumentError } from '../../../base/errors.js'
 import { pipelineStreamName } from '../../../chain/index.js'
 import { ensureCopier } from '../../../cluster/add-copier.js'
 import type { StreamId } from '../../../chain/index.js'
 import type { NamedStream } from '../../../cluster/catalog.js'
 import type { Core } from '../../../node/feature.js'
-import type { AddCopierRequest, FindCopiesRequest, DerivedStreams } from '../protocol/copies.pb.js'
+import type {
+  AddCopierRequest,
+  DerivedStreams,
+  FenceCopiesRequest,
+  FenceCopiesResponse,
+  FindCopiesRequest
+} from '../protocol/copies.pb.js'
 
-export type CopierServiceOptions = Pick<Core, 'access' | 'catalog' | 'catalogStream' | 'changeQuota'>
+/** how long a master waits for the commit of the blocks that it has accepted, and how often it looks, in ms */
+const COMMIT_WAIT_MS = 1_000
+const COMMIT_LOOK_MS = 20
+
+export type CopierServiceOptions = Pick<
+  Core,
+  'access' | 'catalog' | 'catalogStream' | 'changeQuota' | 'clock' | 'shards'
+>
 
 export class CopierService {
   readonly #options: CopierServiceOptions
@@ -35,6 +48,26 @@ export class CopierService {
     })
 
     return true
+  }
+
+  /** Resolves once each copy of an erased record that this node accepts for a target is committed. */
+  async fenceCopies ({ target }: FenceCopiesRequest): Promise<FenceCopiesResponse> {
+    const { catalogStream, clock, shards } = this.#options
+    await catalogStream.catchUp()
+    const accepted = shards.tail(target)?.end ?? 0
+    const isUncommitted = (): boolean => {
+      const owner = shards.tail(target)
+      return owner?.role === 'master' && owner.commitEnd < accepted
+    }
+    const untilMs = clock.nowMs() + COMMIT_WAIT_MS
+    while (isUncommitted()) {
+      if (clock.nowMs() >= untilMs) {
+        throw new BusyError(`Stream ${target} has records that aren't committed yet, and may be copies`)
+      }
+      await clock.delay(COMMIT_LOOK_MS)
+    }
+
+    return {}
   }
 
   /** Returns the pipelines that read the stream, those that read their targets, and so on. */
@@ -73,7 +106,7 @@ export class CopierService {
 }
 
 /** Returns the stream with a copier's checkpoints; undefined if its pipeline was deleted, or its target removed. */
-export function ownStreamOf (
+function ownStreamOf (
   catalog: Pick<Core['catalog'], 'byName' | 'byStream'>,
   { target, name }: Pick<AddCopierRequest, 'target' | 'name'>
 ): NamedStream | undefined {

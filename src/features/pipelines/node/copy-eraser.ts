@@ -27,7 +27,7 @@ export class CopyEraser extends KeyedJob<StreamId> implements DataPlace {
 
   constructor (core: Core) {
     super('erasing copies', SCHEDULE, { clock: core.clock, pressure: core.pressure, log: core.logger('pipelines') })
-    const { catalog, catalogStream, client, clock, members, self, shards } = core
+    const { catalog, catalogStream, client, clock, members, peers, self, shards } = core
     const searched = core.meter.counter(
       'catenary_erasures_searched_bytes_total',
       'Bytes of streams with copies that this node has read to pass erasures on'
@@ -37,7 +37,7 @@ export class CopyEraser extends KeyedJob<StreamId> implements DataPlace {
       onRead: (bytes: number) => searched.add(bytes)
     }
     this.#core = core
-    this.#searchOptions = { catalog, catalogStream, client, clock, members, self, shards, ...indexes }
+    this.#searchOptions = { catalog, catalogStream, client, clock, members, peers, self, shards, ...indexes }
     core.events.on('erasure:due', () => this.wake())
   }
 

@@ -3,7 +3,6 @@
  * catalog, and requests their erasure if another node has reported them first. Once none is left, it reports that the
  * partition is searched.
  */
-import { InvalidArgumentError, StreamRemovedError, UpgradeNeededError } from '../../../base/errors.js'
 import { idToHash, rangesWithin, startHeightOf } from '../../../chain/index.js'
 import { ALL_HEIGHTS, isInAscending, runsOf, without } from '../../../chain/heights.js'
 import { decodeRuns, encodeRuns } from '../../../chain/run-codec.js'
@@ -14,9 +13,7 @@ import { FOUND_RUNS_MAX } from '../../../cluster/state/copiers.js'
 import { searches, unsearchedBelow } from '../../../cluster/state/searches.js'
 import { stepsSince } from '../../../cluster/state/steps.js'
 import { NOTHING_SEARCHED } from '../../../protocols/admin/nothing-searched.js'
-import { decodePipelineCheckpoint } from '../client/checkpoint.js'
-import { SILENT_MS } from '../client/pipeline-lock.js'
-import { ownStreamOf } from './copier-service.js'
+import { COPIES } from '../protocol/calls.js'
 import { CopyIndex } from './copy-index.js'
 import type { WorkOutcome } from '../../../actors/runtime/keyed-job.js'
 import type { Run } from '../../../chain/heights.js'
@@ -29,11 +26,11 @@ import type { Copy, CopyIndexOptions, Piece } from './copy-index.js'
 
 /** the reference of the requests with which the nodes erase copies */
 export const COPIES_REFERENCE = 'copies-of-erased-records'
-/** A copier may have read a record just before its erasure. It has this long to write the copy, in ms. */
-const WRITE_MS = 3_000
+/** A round lasts at least this long, in ms, so that the erasures of that time share the next round's reports. */
+const ROUND_MS = 3_000
 
 export type TargetSearchOptions =
-  & Pick<Core, 'catalog' | 'catalogStream' | 'client' | 'clock' | 'members' | 'self' | 'shards'>
+  & Pick<Core, 'catalog' | 'catalogStream' | 'client' | 'clock' | 'members' | 'peers' | 'self' | 'shards'>
   & CopyIndexOptions
 
 /** The erasures that the node searches for at present. Later ones wait for the next round, so that this one ends. */
@@ -41,7 +38,6 @@ interface Round {
   /** the round is for the erasures that became due from the height `since` in the catalog on, and below `below` */
   readonly since: Height
   readonly below: Height
-  readonly copiers: readonly OpenCopier[]
   /** the heights of these erasures, by source */
   readonly erased: ReadonlyMap<StreamId, readonly Run[]>
   readonly beganMs: number
@@ -96,8 +92,8 @@ export class TargetSearch {
       this.#examinedBelow = asOf
       return 'done'
     }
-    // This is asked before the target's end, so that the end is above all copies that were on their way.
-    const isWritten = round != null && await this.#isWritten(round, signal)
+    // This comes before the target's end is asked for, so that the end is above all copies that were on their way.
+    const isFenced = round != null && await this.#fence(round, signal)
     const target = await this.#read(round != null || this.#reported().length > 0, signal)
     const { erasable, kept } = await this.#byErasability(await this.#find(target, round), target)
     if (erasable.length > 0) {
@@ -107,13 +103,13 @@ export class TargetSearch {
       this.#clean.add(piece)
     }
     this.#examinedBelow = asOf
-    if (round != null && isWritten) {
+    if (round != null && isFenced) {
       await this.#finish(round, kept, target)
     } else if ((this.#reports().own?.found.length ?? 0) > 0) {
       await this.#report({})
     }
 
-    return round == null || isWritten ? 'done' : 'unfinished'
+    return round == null || isFenced ? 'done' : 'unfinished'
   }
 
   /** Returns the copiers with erasures for which neither two nodes nor this one have finished a search. */
@@ -153,49 +149,33 @@ export class TargetSearch {
     } else if (graph.ifCurrent(this.#stream, this.#round?.below ?? 0) <= reported) {
       const since = copiers.reduce((first, copier) => Math.min(first, copier.since), Infinity)
       const erased = new Map(copiers.map(({ source }) => [source, catalog.erasedIn(source, ALL_HEIGHTS, since)]))
-      this.#round = { since, below: catalog.end, copiers, erased, beganMs: clock.nowMs() }
+      this.#round = { since, below: catalog.end, erased, beganMs: clock.nowMs() }
     }
 
     return this.#round
   }
 
-  /** Returns true once the copiers have had their time, and no running pipeline is still before an erased record. */
-  async #isWritten ({ copiers, erased, beganMs }: Round, signal: AbortSignal): Promise<boolean> {
-    const { clock } = this.#options
-    await clock.delay(Math.max(0, beganMs + WRITE_MS - clock.nowMs()), signal)
-    for (const copier of copiers.filter(({ kind }) => kind === 'pipeline')) {
-      const end = erased.get(copier.source)!.at(-1)?.to ?? 0
-      if (end > 0 && await this.#isRunningBelow(copier, end, signal)) {
-        return false
-      }
-    }
+  /**
+   * Returns true once the target's nodes refuse further copies of the round's records. A node that is down catches up
+   * before it accepts copies again. A node that doesn't answer delays the report, but not the erasure of the copies.
+   */
+  async #fence ({ beganMs }: Round, signal: AbortSignal): Promise<boolean> {
+    const { client, clock, members, peers, self } = this.#options
+    await clock.delay(Math.max(0, beganMs + ROUND_MS - clock.nowMs()), signal)
+    const partition = await client.openPartition(this.#stream, { signal })
+    const { connector, metadata, router } = partition.context
+    const { descriptor } = await partition.provenSegment(signal)
+    const running = descriptor.shards.map(({ peerId }) => peerId)
+      .filter(peerId => peerId === self || (members.has(peerId) && peers.isUp(peerId)))
+    const answers = await Promise.allSettled(running.map(async peerId =>
+      await router.ask(
+        metadata.peer(peerId),
+        async (peer, signal) => await connector.dialer(COPIES).fenceCopies(peer, { target: this.#stream }, signal),
+        signal
+      )
+    ))
 
-    return true
-  }
-
-  async #isRunningBelow (copier: OpenCopier, end: Height, signal: AbortSignal): Promise<boolean> {
-    const { catalog, client, clock } = this.#options
-    const named = ownStreamOf(catalog, copier)
-    if (named == null) {
-      return false
-    }
-    try {
-      const own = await client.openPartition(named.stream, { signal })
-      const { token } = await own.tail({ signal })
-      if (token == null) {
-        return false
-      }
-      const { data, timestamp } = await own.fetch(token, { signal })
-      const { source, released, upTo } = decodePipelineCheckpoint(data)
-
-      return source === copier.source && !released && upTo < end && clock.nowMicros() - timestamp < SILENT_MS * 1000
-    } catch (err) {
-      // Any writer of the target can append something that is no checkpoint.
-      if ([InvalidArgumentError, StreamRemovedError, UpgradeNeededError].some(kind => err instanceof kind)) {
-        return false
-      }
-      throw err
-    }
+    return answers.every(({ status }) => status === 'fulfilled')
   }
 
   /**
@@ -380,7 +360,7 @@ export class TargetSearch {
 
   /**
    * Returns true if the target has records that this node hasn't seen, and that may be copies of erased records. A
-   * copier that was frozen, or a slow writer of dead letters, can write them after the search has ended.
+   * malicious master can accept them after the search has ended, and so can a new master that can't read the catalog.
    */
   #mayHaveLate (): boolean {
     const { catalog, shards } = this.#options

@@ -11,6 +11,7 @@ export const COPIES = defineCalls('/catenary/copies/1', {
   answer: CopiesReply
 }, {
   findCopies: { right: 'erase', does: 'report', charge: 'budget', need: ({ stream }) => ({ right: 'erase', stream }) },
+  fenceCopies: { right: 'replicate', does: 'report', charge: 'cluster' },
   // The service also checks the permission `read` on the source, if that is a stream of this cluster.
   addCopier: {
     right: 'append',

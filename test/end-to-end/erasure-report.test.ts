@@ -534,11 +534,13 @@ describe('the report of an erasure', function () {
     await orders.erasures.gone()
   })
 
-  it('knows its copiers, backups and former nodes after a restore', async () => {
+  it('knows its copiers, backups and former nodes after a restore, and asks for those that are newer', async () => {
     await copy(orders, await create('invoices'))
     folder = join(await mkdtemp(join(tmpdir(), 'catenary-report-')), 'backup')
     try {
       await backup(client, folder)
+      const newer = join(dirname(folder), 'newer')
+      await backup(client, newer)
       const former = cluster.file.nodes.map(({ peerId }) => peerId)
       cluster = await cluster.replace(openStore(folder), { closed: true })
       client = await cluster.operator()
@@ -551,6 +553,20 @@ describe('the report of an erasure', function () {
       for (const peerId of former) {
         await client.cluster.forget(peerId)
       }
+      expect((await linesOf()).filter(line => !line.startsWith(' done'))).to.deep.equal([
+        'erasures of orders: your action',
+        " your action the former nodes and backups that are newer than the restored backup: the cluster can't list them. An operator has to wipe or delete any, and run catenary node forget unlisted"
+      ])
+      expect(await filesWith(newer, SECRET)).to.have.length(2)
+      const later = await create('later')
+      await later.erase([await later.append({ value: 'newer than the restore' })], NOW)
+      expect((await linesOf(later)).join()).not.to.contain('unlisted')
+      expect(await failureOf((await cluster.connect()).cluster.forget('unlisted'))).to.be.instanceOf(NotAllowedError)
+      expect((await failureOf(backup(client, newer))).message).to.contain('the cluster has lost records of the catalog')
+
+      await rm(newer, { recursive: true })
+      expect((await catenary('node forget unlisted')).code).to.equal(0)
+      expect(await failureOf(client.cluster.forget('unlisted'))).to.be.instanceOf(InvalidArgumentError)
       await orders.erasures.gone()
       expect([cluster.filesWith(SECRET), await filesWith(folder, SECRET)]).to.deep.equal([[], []])
     } finally {

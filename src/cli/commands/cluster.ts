@@ -295,6 +295,7 @@ async function restored (
       `${
         formatCount(former.length, 'former node')
       } will be named in erasure reports until you confirm with catenary node forget that the data there is deleted.`,
+      'Also wipe the nodes and delete the backups that are newer than this backup, and run catenary node forget unlisted.',
       ...key == null
         ? [
           `The new key is in ${keyFile}. Only these nodes trust it, and clients that are given${trust}.`,

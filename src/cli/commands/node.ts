@@ -11,6 +11,7 @@ import { makeTable } from '../output/table.js'
 import { UnfinishedError } from '../output/unfinished-error.js'
 import { UsageError } from '../syntax/usage-error.js'
 import { compareSegments } from '../output/segment-order.js'
+import { UNLISTED } from '../../protocols/admin/unlisted-places.js'
 import type { Client, NeededSegment, StopOptions } from '../../api/surface.js'
 import type { ClusterContext } from '../command.js'
 import type { Output } from '../output/terminal.js'
@@ -124,7 +125,9 @@ export const command = defineCommand('node', 'run a node until Ctrl-C, or manage
           await client.cluster.forget(id, { signal: terminal.interrupt })
           await output.result(
             { node: id, forgotten: true },
-            `statements about erased data no longer name the removed node ${id}`
+            id === UNLISTED
+              ? 'statements about erased data no longer name the nodes and backups that are newer than the restored backup'
+              : `statements about erased data no longer name the removed node ${id}`
           )
         }
       }

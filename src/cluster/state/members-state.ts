@@ -71,6 +71,8 @@ export interface MembersState {
   changedAt: Height
   /** height of the seal with which the last restore replaced all nodes */
   restoredAt?: Height | undefined
+  /** height at which an operator has last confirmed that the nodes and backups are gone which a restore didn't list */
+  unlistedForgottenAt?: Height | undefined
 }
 
 /** Returns the member with this name. */

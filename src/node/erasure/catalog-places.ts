@@ -4,9 +4,10 @@ import { namedBySeal, startHeightOf, wholePipelineName } from '../../chain/index
 import { backups, labeledBackups } from '../../cluster/state/backups.js'
 import { partOf } from '../../cluster/state/catalog-state.js'
 import { isPending } from '../../cluster/state/erasures.js'
-import { members } from '../../cluster/state/members.js'
+import { mayHaveUnlisted, members } from '../../cluster/state/members.js'
 import { recoveries } from '../../cluster/state/recoveries.js'
 import { NOTHING_SEARCHED } from '../../protocols/admin/nothing-searched.js'
+import { UNLISTED } from '../../protocols/admin/unlisted-places.js'
 import { referenceOf } from './merged-requests.js'
 import type { DataPlace, PlaceEntry } from '../../actors/maintenance/data-place.js'
 import type { StreamHeads } from '../../actors/sealed/stream-heads.js'
@@ -213,7 +214,14 @@ function describeLeft ({ lockedUntil }: LeftInBackup): Pick<PlaceEntry, 'state' 
   return describeRetained(lockedUntil === 0 ? undefined : lockedUntil)
 }
 
-/** The data directories of removed nodes, in which nothing is erased. */
+const UNLISTED_PLACES: PlaceEntry = {
+  kind: 'node',
+  name: 'the former nodes and backups that are newer than the restored backup',
+  state: 'action',
+  detail: `the cluster can't list them. An operator has to wipe or delete any, and run catenary node forget ${UNLISTED}`
+}
+
+/** The data directories of removed nodes, in which nothing is erased, and the places that a restore has forgotten. */
 export class FormerNodes implements DataPlace {
   readonly #options: CatalogPlacesOptions
 
@@ -223,11 +231,12 @@ export class FormerNodes implements DataPlace {
 
   entries ([stream]: readonly StreamId[]): PlaceEntry[] {
     const { catalog } = this.#options
-    const { formerNames, formerHosts } = partOf(catalog.state, members)
+    const part = partOf(catalog.state, members)
+    const { formerNames, formerHosts, restoredAt = 0 } = part
     const named = catalog.byStream(stream!)
     const createdAt = named == null || named.hasReturned === true ? 0 : named.height
-
-    return catalog.unforgotten.filter(peerId => catalog.removedAt(peerId)! > createdAt).map((peerId): PlaceEntry => {
+    const former = catalog.unforgotten.filter(peerId => catalog.removedAt(peerId)! > createdAt)
+    const listed = former.map((peerId): PlaceEntry => {
       const name = formerNames.get(peerId) ?? peerId
       if (formerHosts.has(peerId)) {
         return { kind: 'node', name: `the former cell ${name}`, state: 'waiting', detail: 'its node deletes its files' }
@@ -236,5 +245,7 @@ export class FormerNodes implements DataPlace {
 
       return { kind: 'node', name: `the former node ${name}`, state: 'action', detail }
     })
+
+    return mayHaveUnlisted(part) && restoredAt > createdAt ? [...listed, UNLISTED_PLACES] : listed
   }
 }

@@ -329,21 +329,23 @@ describe('a node under pressure', () => {
       return countOf('piece')
     }
 
-    it('rests after a slice for seven times as long as the slice has taken, while it has writers', async () => {
+    it('rests after a slice for fifteen times as long as the slice has taken, while it has writers', async () => {
       write()
       work(new Lane('a'), 'a', 1, 1, LONG)
       work(new Lane('b'), 'b', 2, 1, LONG)
-      await clock.advance(6)
+      await clock.advance(7)
       write()
-      expect(begun.splice(0)).to.deep.equal(['append', 'a', 'append'])
+      await clock.advance(7)
+      write()
+      expect(begun.splice(0)).to.deep.equal(['append', 'a', 'append', 'append'])
 
       await clock.advance(1)
       expect(begun.splice(0)).to.deep.equal(['b'])
     })
 
     for (const [pieceMs, pieces] of [[2, 20], [0.5, 80], [0.125, 320]] as const) {
-      it(`gives a reader an eighth of the time alongside a writer, if a piece takes ${pieceMs} ms`, async () => {
-        expect(await piecesBesideWriter(pieceMs, 320)).to.be.closeTo(pieces, pieces / 8)
+      it(`gives a reader a sixteenth of the time alongside a writer, if a piece takes ${pieceMs} ms`, async () => {
+        expect(await piecesBesideWriter(pieceMs, 640)).to.be.closeTo(pieces, pieces / 8)
       })
     }
 

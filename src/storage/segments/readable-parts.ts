@@ -9,6 +9,11 @@ import type { Disk, DiskFile } from '../disk/disk.js'
 
 /** bytes per read, aligned from the beginning of the file: about as much as a read returns at a time */
 const CHUNK_BYTES = 256 * 1024
+/**
+ * Once a sequential reader has had to wait for the disk, this many chunks are read ahead of it at a time. Each wait
+ * takes several turns of the event loop, so on a busy node the reader would otherwise be slower than the writer.
+ */
+const AHEAD_CHUNKS = 16
 /** the state of a chunk */
 const UNREAD = 0
 const READ = 1
@@ -38,6 +43,11 @@ export class ReadableParts {
   readonly #chunks: Uint8Array
   /** whether the system reports which parts are in memory; it can't without maps, or on some file systems in memory */
   #knowsResidency: boolean
+  /** the bytes that were last asked for */
+  #asked = { from: Infinity, to: Infinity }
+  /** the next chunk to read ahead; undefined unless a sequential reader has had to wait for the disk */
+  #nextAhead: number | undefined
+  #isReadingAhead = false
 
   constructor (options: ReadablePartsOptions) {
     this.#options = options
@@ -46,10 +56,12 @@ export class ReadableParts {
   }
 
   /**
-   * Reads the bytes that can't be read from a map yet; returns undefined if there are none. @throws
-   * {CorruptSegmentError} if the disk can't read them
+   * Reads the bytes that can't be read from a map yet. Returns undefined if there are none.
+   *
+   * @param aheadTo - for a sequential reader, further bytes are read in the background, at most up to this offset
+   * @throws {CorruptSegmentError} if the disk can't read the bytes that were asked for
    */
-  load (from: number, to: number): Promise<void> | undefined {
+  load (from: number, to: number, aheadTo = to): Promise<void> | undefined {
     const { isKnown, isOneMap = false, isInMemory } = this.#options
     if (isOneMap && isKnown && this.#knowsResidency && isInMemory(from, to)) {
       this.#chunks.fill(READ)
@@ -61,8 +73,48 @@ export class ReadableParts {
         chunks.push(chunk)
       }
     }
+    const loading = chunks.length === 0 ? undefined : this.#read(chunks)
+    this.#follow(from, to, loading != null)
+    this.#keepAhead(to, aheadTo)
 
-    return chunks.length === 0 ? undefined : this.#read(chunks)
+    return loading
+  }
+
+  /** Notes where the reader is, and decides whether to read ahead of it. */
+  #follow (from: number, to: number, mustWait: boolean): void {
+    const isSequential = from >= this.#asked.from && from <= this.#asked.to
+    this.#asked = { from, to }
+    if (!isSequential) {
+      this.#nextAhead = undefined
+    } else if (mustWait) {
+      this.#nextAhead = Math.max(this.#nextAhead ?? 0, Math.ceil(to / CHUNK_BYTES))
+    }
+  }
+
+  #keepAhead (readerAt: number, aheadTo: number): void {
+    const first = this.#nextAhead
+    if (first == null || this.#isReadingAhead || (first - AHEAD_CHUNKS) * CHUNK_BYTES > readerAt) {
+      return
+    }
+    const end = Math.min(first + AHEAD_CHUNKS, Math.floor(aheadTo / CHUNK_BYTES))
+    if (first < end) {
+      this.#nextAhead = end
+      this.#readAhead(first, end).catch(() => {/* the read that needs these chunks gets the error again */})
+    }
+  }
+
+  async #readAhead (first: number, end: number): Promise<void> {
+    const { disk, path } = this.#options
+    let file: DiskFile | undefined
+    this.#isReadingAhead = true
+    try {
+      file = await disk.open(path, 'read')
+      await file.read(allocatePooled((end - first) * CHUNK_BYTES), first * CHUNK_BYTES)
+      this.#chunks.fill(READ, first, end)
+    } finally {
+      this.#isReadingAhead = false
+      await file?.close()
+    }
   }
 
   #isReadable (chunk: number, from: number, to: number): boolean {

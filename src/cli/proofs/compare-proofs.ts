@@ -115,6 +115,8 @@ class ComparedFile {
   #proof: Proof | undefined
   /** the result of `chainedHashesOf` for the current proof */
   #hashes = new Map<Height, string>()
+  /** true if the last search for the current proof's end has looked beyond the range of the other file's proof */
+  #isBeyondOther = false
 
   constructor (source: Source, options: VerifyFileOptions) {
     this.name = source.name
@@ -145,6 +147,11 @@ class ComparedFile {
     const { from, receipt: { stream } } = other.#proof!
     const lastHash = this.#hashes.get(to)
     const theirs = other.#hashes.get(to)
+    // The blocks after a proof's range only count at the end of its file, because a next proof needn't have them.
+    if (this.#isBeyondOther) {
+      this.endInOther = 'unknown'
+    }
+    this.#isBeyondOther = to > other.#proof!.to
     if (stream !== receipt.stream) {
       return
     }

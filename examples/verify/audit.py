@@ -84,7 +84,7 @@ class Audit:
 
     def _check_continues(self, proven, height):
         end = self.last.height + 1
-        is_gap = proven.is_after_gap and height > end
+        is_gap = proven.gap_from == end and height > end
         _check(proven.partition == self.partition, f"it goes on with another partition after height {end - 1}")
         _check(height == end or is_gap, f"it goes on at height {height}, instead of {end}")
         _check(proven.previous == self.last.hash, f"it continues another history from height {height} on")

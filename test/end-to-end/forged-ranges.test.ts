@@ -3,12 +3,16 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
-import { concat, encodeProof } from '../../src/chain/index.js'
+import { concat, encodeProof, encodeRecord, fillFrame, FrameBuilder, hashToId, toText } from '../../src/chain/index.js'
 import { signer } from '../chain/examples.js'
 import { SignedStream } from '../chain/signed-stream.js'
 import { FakeShell } from '../cli/support.js'
-import type { Proof } from '../../src/chain/index.js'
+import { audit } from '../cluster/auditor.js'
+import { pythonWith } from '../python.js'
+import type { Frame, Proof } from '../../src/chain/index.js'
 import type { Ran } from '../cli/support.js'
+
+const INVENTED = encodeRecord({ value: Buffer.from('invented'), headers: [] })
 
 describe('a forged range', () => {
   let shell: FakeShell
@@ -45,6 +49,17 @@ describe('a forged range', () => {
     }
   }
 
+  /** Adds a record at any height, whose previous hash is that of the last frame unless another one is given. */
+  function place (builder: FrameBuilder, data: Uint8Array, height: number, prevHash?: Uint8Array): Frame {
+    const { timestamp, lastHash } = stream.frames.at(-1)!
+    builder.add(data)
+    const frame = builder.finish()
+    fillFrame(frame, { height, timestamp, prevHash: prevHash ?? lastHash })
+    stream.frames.push(frame)
+
+    return frame
+  }
+
   it("fails if the auditor's hash only follows a proof's range, and a recovery has cut that record off", async () => {
     const beforeCut = await stream.proof(0, 2)
     stream.frames.pop()
@@ -57,5 +72,33 @@ describe('a forged range', () => {
   it("passes if the auditor's hash follows the range of its last proof", async () => {
     expect((await verify('kept range', [await stream.proof(0, 1), await stream.proof(1, 2)])).stdout)
       .to.contain('same history below height 2\n')
+  })
+
+  it("fails if it continues the auditor's hash at a later height, without a recovery", async () => {
+    place(new FrameBuilder(), INVENTED, 9)
+
+    await expectUnrelated([await stream.proof(9, 10)])
+  })
+
+  it("passes if it begins after the gap of the recovery that ends the auditor's proof", async () => {
+    const { recovery: { id, end, resumeAt } } = await stream.recover()
+    stream.append(['after the restore'])
+    kept = await stream.proof(3, end)
+
+    expect((await verify('kept range', [await stream.proof(resumeAt, resumeAt + 1)], id)).code).to.equal(0)
+  })
+
+  it('fails in both verifiers if it skips records that a recovery has kept', async function () {
+    const python = pythonWith(this, 'cryptography')
+    const [first] = stream.frames as [Frame]
+    const beginning = await stream.proof(0, 2)
+    const { recovery: { id, resumeAt } } = await stream.recover()
+    const { lastHash } = place(new FrameBuilder(), INVENTED, resumeAt, first.lastHash)
+    const proofs = [beginning, await stream.proof(resumeAt, resumeAt + 1)]
+    const has = [stream.stream, hashToId(lastHash)]
+
+    expect((await verify('range', proofs, id)).stderr).to.contain(`it goes on at height ${resumeAt}`)
+    expect(audit(python, toText(fileOf(proofs)), stream.stream, has, '--recovery', id).report)
+      .to.deep.equal([`The file is invalid: it goes on at height ${resumeAt}, instead of 2`])
   })
 })

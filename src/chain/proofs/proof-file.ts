@@ -13,6 +13,7 @@ import { HASH_BYTES, sha256 } from '../platform/sha256.js'
 import { SHARDS_MAX } from '../seals/settings.js'
 import type { Certificate, Receipt, VerifySignature } from '../seals/certificate.js'
 import type { SegmentId, StreamId } from '../ids.js'
+import type { Height } from '../numbers.js'
 import type { PartitionLink } from './partition-link.js'
 import type { CertifiedSeal } from '../seals/seal-chain.js'
 import type { Proof, Proven, VerifyProofOptions } from './proof.js'
@@ -228,15 +229,18 @@ function checkContinues (before: Proven, next: Proven): void {
     throw new InvalidProofError(`it is of stream ${before.stream}, and goes on with ${next.stream}`)
   }
   // The hashes alone would let the owner of the nodes' keys sign blocks whose heights jump, or repeat earlier ones.
-  const isAfterGap = next.recoveries.some(({ stream, end, resumeAt }) =>
-    stream === next.stream && end === before.to && resumeAt === next.from
-  )
-  if (next.from !== before.to && !isAfterGap) {
+  if (!isNextHeight(before.to, next)) {
     throw new InvalidProofError(`it goes on at height ${next.from}, and what is before ends at ${before.to}`)
   }
   if (!bytesEqual(next.prevHash, before.lastHash)) {
     throw new InvalidProofError(`from height ${next.from} on, it continues another history than the one before`)
   }
+}
+
+/** Returns true if a proof begins at a height, or after the gap that one of its recoveries has left there. */
+export function isNextHeight (height: Height, { stream, from, recoveries }: Proven): boolean {
+  return from === height ||
+    recoveries.some(recovery => recovery.stream === stream && recovery.end === height && recovery.resumeAt === from)
 }
 
 /**

@@ -1,13 +1,13 @@
 /** The command `verify-proof A B`, which checks that two files of proofs are of the same history. */
 import { chainedHashesOf, contradictionOf, signedHistoriesOf } from '../../chain/proofs/contradiction.js'
-import { readProofs } from '../../chain/proofs/proof-file.js'
+import { isNextHeight, readProofs } from '../../chain/proofs/proof-file.js'
 import { InvalidProofError } from '../../base/errors.js'
 import { verifySignature } from '../../transport/signatures.js'
 import { findSources } from '../input/input.js'
 import { Coverage, uncheckedStreamLine } from './coverage.js'
 import type { Contradiction, SignedHistory } from '../../chain/proofs/contradiction.js'
 import type { VerifiedProof } from '../../chain/proofs/proof-file.js'
-import type { Height, Proof, VerifyFileOptions } from '../../chain/index.js'
+import type { Height, Proof, Proven, VerifyFileOptions } from '../../chain/index.js'
 import type { Source } from '../input/input.js'
 import type { Output, Terminal } from '../output/terminal.js'
 
@@ -113,6 +113,7 @@ class ComparedFile {
   endInOther: 'same' | 'differs' | 'unknown' = 'unknown'
   readonly #proofs: AsyncGenerator<VerifiedProof, void, undefined>
   #proof: Proof | undefined
+  #proven: Proven | undefined
   /** the result of `chainedHashesOf` for the current proof */
   #hashes = new Map<Height, string>()
   /** true if the last search for the current proof's end has looked beyond the range of the other file's proof */
@@ -133,6 +134,7 @@ class ComparedFile {
     }
     const { proof, proven } = next.value
     this.#proof = proof
+    this.#proven = proven
     this.#hashes = chainedHashesOf(proof)
     this.coverage.add(proven)
     this.streamName = proven.name
@@ -155,8 +157,7 @@ class ComparedFile {
     if (stream !== receipt.stream) {
       return
     }
-    // A recovery leaves a gap in the heights. But a proof that begins below the hash that it continues is forged.
-    const isContinued = from >= to && lastHash === other.#hashes.get(from)
+    const isContinued = isNextHeight(to, other.#proven!) && lastHash === other.#hashes.get(from)
     if (lastHash === theirs || isContinued) {
       this.endInOther = 'same'
     } else if (theirs != null) {

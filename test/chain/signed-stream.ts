@@ -139,11 +139,15 @@ export class SignedStream {
     return { ...claim, signatures: await Promise.all(by.map(async index => sign(signer(index), claim))) }
   }
 
-  /** Seals the segment and goes on on other shards; `undefined` ends the stream. `suffix` has further fields. */
+  /**
+   * Seals the segment and goes on on other shards; `undefined` ends the stream. `suffix` has further fields, and
+   * `change` returns those of the successor, given the seal's time.
+   */
   async seal (
     next: readonly number[] | undefined,
     by?: readonly number[],
-    suffix: readonly number[] = []
+    suffix: readonly number[] = [],
+    change?: (time: number) => Partial<Descriptor>
   ): Promise<CertifiedSeal> {
     const { segment, descriptor } = this.segment
     const successor: Descriptor | undefined = next == null
@@ -156,7 +160,8 @@ export class SignedStream {
         baseHeight: this.end + 1,
         baseTimestamp: this.#timestamp,
         firstEpoch: this.epoch + 1,
-        shards: shardsOf(next)
+        shards: shardsOf(next),
+        ...change?.(this.#timestamp)
       }
     const successorBytes = successor == null ? undefined : encodeDescriptor(successor)
     const builder = new FrameBuilder({ kind: BlockKind.seal })

@@ -3,7 +3,20 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
-import { concat, encodeProof, encodeRecord, fillFrame, FrameBuilder, hashToId, toText } from '../../src/chain/index.js'
+import {
+  BlockCursor,
+  concat,
+  encodeProof,
+  encodeRecord,
+  fillFrame,
+  FrameBuilder,
+  hashToId,
+  idToHash,
+  sha256,
+  survivorProducerOf,
+  toText
+} from '../../src/chain/index.js'
+import { encodeSurvivor } from '../../src/chain/seals/compacted.js'
 import { signer } from '../chain/examples.js'
 import { SignedStream } from '../chain/signed-stream.js'
 import { FakeShell } from '../cli/support.js'
@@ -13,6 +26,7 @@ import type { Frame, Proof } from '../../src/chain/index.js'
 import type { Ran } from '../cli/support.js'
 
 const INVENTED = encodeRecord({ value: Buffer.from('invented'), headers: [] })
+const NO_TOTALS = { records: 0, bytes: 0, start: 0, deletesEnd: 0, agedBelow: 0, agedSince: 0 }
 
 describe('a forged range', () => {
   let shell: FakeShell
@@ -100,5 +114,52 @@ describe('a forged range', () => {
     expect((await verify('range', proofs, id)).stderr).to.contain(`it goes on at height ${resumeAt}`)
     expect(audit(python, toText(fileOf(proofs)), stream.stream, has, '--recovery', id).report)
       .to.deep.equal([`The file is invalid: it goes on at height ${resumeAt}, instead of 2`])
+  })
+
+  describe('of invented survivors, in a stream that is its own companion,', () => {
+    /** They claim the heights 0 to 3, and their blocks follow the auditor's record. */
+    let survivors: Proof[]
+
+    beforeEach(async () => {
+      const planHash = sha256(INVENTED)
+      const { producer } = survivorProducerOf(planHash)
+      const heights = [0, 1, 2, 3]
+      for (const height of heights) {
+        const cursor = new BlockCursor(place(new FrameBuilder(), INVENTED, height))
+        stream.frames.pop()
+        cursor.next()
+        const survivor = encodeSurvivor(idToHash(stream.stream), cursor)
+        place(new FrameBuilder({ producer, sequence: height + 1 }), survivor, stream.end)
+      }
+      const baseHeight = stream.end + 1
+      await stream.seal([0, 1, 2], undefined, [], time => ({
+        firstKept: { number: 1, id: hashToId(new Uint8Array(planHash.length)), height: baseHeight },
+        compacted: {
+          companion: stream.stream,
+          planHeight: 0,
+          planHash,
+          manifestHeight: baseHeight,
+          manifestHash: planHash,
+          time,
+          ...NO_TOTALS
+        }
+      }))
+      const compacted = { genesisBytes: stream.genesisBytes, seals: stream.seals }
+      survivors = await Promise.all(
+        heights.map(async height => await stream.proof(4 + height, 5 + height, { compacted }))
+      )
+    })
+
+    it('is no chain', async () => {
+      for (const files of ['kept range', 'range']) {
+        const { code, stdout, stderr } = await verify(files, survivors)
+        expect({ code, stdout }, files).to.deep.equal({ code: 1, stdout: '' })
+        expect(stderr).to.contain('which is in no chain')
+      }
+    })
+
+    it("doesn't share the auditor's history, even if it has one proof", async () => {
+      await expectUnrelated(survivors.slice(0, 1))
+    })
   })
 })

@@ -228,6 +228,9 @@ function checkContinues (before: Proven, next: Proven): void {
   if (next.stream !== before.stream) {
     throw new InvalidProofError(`it is of stream ${before.stream}, and goes on with ${next.stream}`)
   }
+  if (before.compactedAt != null || next.compactedAt != null) {
+    throw new InvalidProofError('it has several proofs, and one is for a compacted record, which is in no chain')
+  }
   // The hashes alone would let the owner of the nodes' keys sign blocks whose heights jump, or repeat earlier ones.
   if (!isNextHeight(before.to, next)) {
     throw new InvalidProofError(`it goes on at height ${next.from}, and what is before ends at ${before.to}`)

@@ -154,7 +154,9 @@ class ComparedFile {
       this.endInOther = 'unknown'
     }
     this.#isBeyondOther = to > other.#proof!.to
-    if (stream !== receipt.stream) {
+    // The hashes in the proof of a survivor are those of the companion, and say nothing about the stream's history.
+    const hasSurvivor = this.#proof!.compacted != null || other.#proof!.compacted != null
+    if (stream !== receipt.stream || hasSurvivor) {
       return
     }
     const isContinued = isNextHeight(to, other.#proven!) && lastHash === other.#hashes.get(from)

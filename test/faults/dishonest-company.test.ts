@@ -2,27 +2,34 @@
  * A company that owns all keys and disks tries to pass an audit. The auditor has kept a token and a proof of event 19.
  * Each test states the answers of three verifiers: `audit.py`, `verify-proof KEPT FILE`, and `stream verify --has`.
  */
-import { cp, rm, writeFile } from 'node:fs/promises'
+import { cp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'chai'
 import {
+  decodeCertificate,
   decodeProof,
   encodeProof,
   encodeRecord,
   fillFrame,
+  firstSegment,
   FrameBuilder,
   parseToken,
   sha256
 } from '../../src/chain/index.js'
+import { systemClock } from '../../src/base/clock.js'
 import { LENGTH_ERASED, LENGTH_LEFT_OUT, saltBytesOf } from '../../src/chain/frames/frame-layout.js'
 import { PROVEN } from '../../src/chain/proofs/proof-blocks.js'
+import { SegmentFooter } from '../../src/features/archive/store/footer.pb.js'
+import { ObjectEnding, verifiedFramesOf } from '../../src/features/archive/store/object-format.js'
+import { encodeSegmentHeader } from '../../src/storage/segments/segment-header.js'
 import { KEY_FILE, loadKey, OPERATOR_KEY_FILE } from '../../src/transport/keys.js'
-import { sign } from '../chain/examples.js'
+import { rootOf, sign } from '../chain/examples.js'
 import { runOf } from '../chain/signed-stream.js'
 import { audit, proofsIn } from '../cluster/auditor.js'
 import { eventually } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
 import { runCommand } from '../cluster/run-command.js'
+import { footerOf } from '../features/archive/objects.js'
 import { pythonWith } from '../python.js'
 import { erasedInCluster } from '../cluster/erasure-reports.js'
 import type { Client, Stream } from '../../src/api/surface.js'
@@ -133,6 +140,32 @@ describe('a dishonest company', () => {
     const receipt = await forge({ ...proof.receipt, end: to, hash: frame.lastHash })
 
     return textOf({ ...proof, receipt, from: height, to, ...runOf([frame], height, to, height, to) })
+  }
+
+  /**
+   * Changes the first event in the object of a stream's first segment, and computes the hashes of its chunk again. The
+   * later chunks stay as they are, and the nodes' keys sign a root that covers all chunks.
+   */
+  async function spliced (object: Buffer): Promise<Buffer> {
+    const { genesisBytes, certificateBytes, chunks } = SegmentFooter.decode(footerOf(object))
+    const segment = firstSegment(genesisBytes)
+    const header = encodeSegmentHeader(segment)
+    const bytes = object.subarray(header.length, chunks.reduce((end, { length }) => end + length, header.length))
+    const frames = await verifiedFramesOf(bytes)
+    bytes.write('event 9', bytes.indexOf('event 0'))
+    let { prevHash } = frames[0]!
+    for (const frame of frames.filter(({ height }) => height < chunks[1]!.height)) {
+      fillFrame(frame, { height: frame.height, timestamp: frame.timestamp, prevHash })
+      prevHash = frame.lastHash
+    }
+
+    // This hides the break from `ObjectEnding`, without changing the frame's bytes.
+    Object.defineProperty(frames.find(({ height }) => height === chunks[1]!.height), 'prevHash', { value: prevHash })
+    const certificate = await forge({ ...decodeCertificate(certificateBytes), root: rootOf(frames) })
+    const ending = new ObjectEnding(segment, certificate)
+    ending.add(frames, frames)
+
+    return Buffer.concat([header, bytes, ...await ending.finish(genesisBytes, systemClock)])
   }
 
   async function expectAnswer (line: string, [code, text]: Answer): Promise<void> {
@@ -352,6 +385,28 @@ describe('a dishonest company', () => {
     it('hands over the file of another partition', async () => {
       await expectAudit('split/1', await whole('split/0'), { python: LACKS_TOKEN, compared: UNRELATED })
     })
+  })
+
+  it("fails if it joins two histories in the segment that is open in a backup's run", async () => {
+    const stream = await client.createStream('spliced', { content: 'records' })
+    for (const event of numbers(0, AUDITED_AT)) {
+      // The first chunk then has 16 events, so it ends with a leaf of the segment's tree.
+      await stream.append({ value: `event ${event} `.padEnd(65_000, 'x') })
+    }
+    const verify = `stream verify spliced --archive joined --run 1 --has ${await newestToken('spliced')}`
+    await catenary('backup joined')
+    await stream.lock()
+    await catenary('backup joined')
+    const folder = join(cluster.dir, 'joined', 'streams', stream.id)
+    const names = await readdir(folder)
+    for (const name of names.filter(name => name.endsWith('.frames'))) {
+      await rm(join(folder, name))
+    }
+    await expectAnswer(verify, [0, /nothing up to a given token was rewritten/])
+
+    const path = join(folder, names.find(name => name.endsWith('.segment'))!)
+    await writeFile(path, await spliced(await readFile(path)))
+    await expectAnswer(verify, [1, /its chunk at height 16 doesn't follow/])
   })
 
   it('fails if it replaces the stream with another one of the same name', async () => {

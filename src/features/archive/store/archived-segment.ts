@@ -14,6 +14,7 @@ import {
   FRAME_BYTES_MAX,
   HASH_BYTES,
   headersOf,
+  idToHash,
   isErasedIn,
   kindOf,
   LEAF_EVERY,
@@ -451,12 +452,22 @@ export class ArchivedSegment {
     return path
   }
 
-  /** Yields the verified chunks in order, starting with the one that contains a height. */
+  /**
+   * Yields the verified chunks in order, starting with the one that contains a height. They are one chain. Their
+   * anchors alone don't show that, because the owner of the nodes' keys can sign a root over chunks of two histories.
+   */
   async *verifiedChunks (
     options: VerifyObjectOptions & { readonly from?: Height | undefined } = {}
   ): AsyncGenerator<VerifiedChunk, void, undefined> {
-    for (let index = this.chunkAt(options.from ?? 0); index < this.chunks.length;) {
+    let index = this.chunkAt(options.from ?? 0)
+    let prevHash = index === 0 ? idToHash(this.segment.segment) : undefined
+    while (index < this.chunks.length) {
       for (const chunk of await this.readChunks(index, index + this.runOf(index, REQUEST_CHUNKS_MAX), options)) {
+        const first = chunk.frames[0]!
+        if (prevHash != null && !bytesEqual(first.prevHash, prevHash)) {
+          throw this.damaged(`its chunk at height ${first.height} doesn't follow on the records before it`)
+        }
+        prevHash = Uint8Array.from(chunk.frames.at(-1)!.lastHash) // The chunk's memory may be reused.
         index++
         yield chunk
         await options.pace?.(chunk.bytes.length)

@@ -11,13 +11,18 @@ import sys
 from base64 import b64decode
 from datetime import datetime, timedelta, timezone
 
-from verify import InvalidProof, _Chain, _check, _check_stream, _has_majority, _has_signed, _id, _Message, _sha
+from verify import SETTINGS, InvalidProof, _Chain, _check, _check_stream, _has_majority, _has_signed
+from verify import _id, _Message, _sha
 
 EPOCH = datetime(1970, 1, 1, tzinfo=timezone.utc)
 LATEST_SECOND = 253402300799
 STATES = {"done": "done", "kept": "kept", "waiting": "waiting", "action": "your action"}
 MISSING = "its statement is missing. If the node is down, an operator has to start it or remove it"
 NOT_COVERED = "not covered: what consumers, exports, drills and other clusters have stored"
+ERASURE_FIELDS = {"erasure", "reference", "requestedBy", "requestedAt", "heights"}
+HEIGHTS = re.compile(r"(\d+(-\d+)?(, \d+(-\d+)?)*)?", re.ASCII)
+# the number of a field in descriptor.proto
+SETTINGS_NAME = 1
 # the numbers of the fields in catalog.proto
 PEER, PLACES, GROUPS, STREAM, DIGEST, MEMBERS, NAME, REFERENCE = 2, 6, 7, 8, 9, 10, 12, 13
 KIND, PLACE_NAME, STATE, DETAIL, UNTIL, IS_OWN = 1, 2, 3, 4, 5, 6
@@ -26,7 +31,7 @@ KIND, PLACE_NAME, STATE, DETAIL, UNTIL, IS_OWN = 1, 2, 3, 4, 5, 6
 def verify(text, stream_id, recoveries=()):
     """Returns the state of the erasures and the lines of the report, or raises InvalidProof."""
     try:
-        file, accepted = json.loads(text), {_id(each) for each in recoveries}
+        file, accepted = json.loads(text, object_pairs_hook=_without_repeats), {_id(each) for each in recoveries}
         _check(file["version"] == 1 and file["streams"], "it has another version, or no streams")
         partitions = [_statements(each, _id(stream_id), accepted) for each in file["streams"]]
         state, lines = _report(partitions)
@@ -38,11 +43,19 @@ def verify(text, stream_id, recoveries=()):
         raise InvalidProof(f"it is malformed: {error!r}") from error
 
 
+def _without_repeats(pairs):
+    """Rejects a repeated field, of which a person could read the one that a program ignores."""
+    _check(len(dict(pairs)) == len(pairs), "it repeats a field")
+    return dict(pairs)
+
+
 def _statements(fields, expected, recoveries):
     """Returns the statements about one partition, once the stream's id vouches for their signers."""
     _check(fields["genesis"], "its stream is removed, so nothing ties the signers to the stream's id")
     chain = _Chain(fields, recoveries)
     _check_stream(chain, fields, expected, recoveries)
+    name = _text(_Message(chain.first.descriptor.one(SETTINGS)), SETTINGS_NAME)
+    _check((fields["name"], _id(fields["stream"])) == (name, chain.stream), "it names another stream than its genesis")
     _check("earlierErasures" not in fields, "it is one of an archive's files, and doesn't list the earlier erasures")
     digest = bytes(32)
     for each in fields["erasures"]:
@@ -63,6 +76,7 @@ def _statements(fields, expected, recoveries):
 
 
 def _row(erasure):
+    _check(erasure.keys() == ERASURE_FIELDS and HEIGHTS.fullmatch(erasure["heights"]), "an erasure is malformed")
     time = datetime.fromisoformat(erasure["requestedAt"].replace("Z", "+00:00"))
     spans = [[int(number) for number in span.split("-")] for span in erasure["heights"].split(", ") if span]
     ms = (time - EPOCH) // timedelta(milliseconds=1)

@@ -33,6 +33,14 @@ export function audit (python: string, file: string, id: string, has: readonly s
   }
 }
 
+/** Runs `erasure.py` on a file of statements, with the id of a stream. */
+export function checkErasures (python: string, file: string, id: string): { code: number | null, output: string } {
+  const options = { cwd: FOLDER, input: file, encoding: 'utf8' } as const
+  const { status, stdout, stderr } = spawnSync(python, ['-B', 'erasure.py', id], options)
+
+  return { code: status, output: stdout + stderr }
+}
+
 /** Splits a file into its proofs. */
 export function proofsIn (file: string): string[] {
   return file.split(/(?<=^\}\n)/m)

@@ -1,0 +1,79 @@
+/** The command line and the example in Python must give the same answers for a file of statements. */
+import { readFile, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { expect } from 'chai'
+import { checkErasures } from '../cluster/auditor.js'
+import { runCommand } from '../cluster/run-command.js'
+import { VirtualCluster } from '../cluster/virtual-cluster.js'
+import { pythonWith } from '../python.js'
+import type { Client, Stream } from '../../src/api/surface.js'
+
+describe('the verifiers of a file of statements', () => {
+  let cluster: VirtualCluster
+  let client: Client
+  let python: string
+
+  before(async function () {
+    python = pythonWith(this, 'cryptography')
+    cluster = await VirtualCluster.start(3, { closed: true })
+    client = await cluster.operator()
+  })
+  after(async () => {
+    await cluster?.stop()
+  })
+
+  /** Creates a stream with three records in each partition, and erases the first and the last one in partition 0. */
+  async function erased (name: string, reference: string, partitions = 1): Promise<Stream> {
+    const stream = await client.createStream(name, { content: 'records', segmentBytes: 65_536, partitions })
+    for (const partition of stream.partitions) {
+      for (const value of ['ada', 'bob', 'ada']) {
+        await partition.append({ value })
+      }
+    }
+    await stream.partitions[0]!.erase([0, 2], { delayMs: 0, reference })
+    await stream.erasures.gone()
+
+    return stream
+  }
+
+  async function statementOf ({ name }: Stream): Promise<string> {
+    await runCommand(cluster, ['stream', 'erasures', name, '--statement', 'written.json'])
+
+    return await readFile(join(cluster.dir, 'written.json'), 'utf8')
+  }
+
+  /** Expects this exit code from both verifiers, and that both print each text. */
+  async function expectAnswers ({ id }: Stream, file: string, code: number, ...texts: string[]): Promise<void> {
+    await writeFile(join(cluster.dir, 'given.json'), file)
+    const own = await runCommand(cluster, ['verify-proof', 'given.json', '--stream', id])
+    for (const answer of [{ code: own.code, output: own.stdout + own.stderr }, checkErasures(python, file, id)]) {
+      expect(answer.code, answer.output).to.equal(code)
+      texts.forEach(text => expect(answer.output).to.contain(text))
+    }
+  }
+
+  it('accept a reference with characters that JSON escapes', async () => {
+    const stream = await erased('letters', 'T-"9"\\/')
+
+    await expectAnswers(stream, await statementOf(stream), 0, 'erasures of letters: done')
+  })
+
+  it('reject a file in which a person would read something else than the nodes have signed', async () => {
+    const stream = await erased('edited', 'T-9')
+    const file = await statementOf(stream)
+    await expectAnswers(stream, file, 0)
+
+    for (
+      const [from, to] of [
+        ['"heights"', '"heights": "1", "heights"'],
+        ['"heights"', '"more heights": "1", "heights"'],
+        ['"0, 2"', '"0-1-0, 2"'],
+        ['"name": "edited"', '"name": "other"'],
+        [`"stream": "${stream.id}"`, `"stream": "${cluster.file.cluster}"`]
+      ] as const
+    ) {
+      expect(file).to.contain(from)
+      await expectAnswers(stream, file.replace(from, to), 1, 'nvalid')
+    }
+  })
+})

@@ -11,7 +11,7 @@ import sys
 from base64 import b64decode
 from datetime import datetime, timedelta, timezone
 
-from verify import SETTINGS, InvalidProof, _Chain, _check, _check_stream, _has_majority, _has_signed
+from verify import PARTITIONS, SETTINGS, InvalidProof, _Chain, _check, _check_stream, _has_majority, _has_signed
 from verify import _id, _Message, _sha
 
 EPOCH = datetime(1970, 1, 1, tzinfo=timezone.utc)
@@ -19,6 +19,7 @@ LATEST_SECOND = 253402300799
 STATES = {"done": "done", "kept": "kept", "waiting": "waiting", "action": "your action"}
 MISSING = "its statement is missing. If the node is down, an operator has to start it or remove it"
 NOT_COVERED = "not covered: what consumers, exports, drills and other clusters have stored"
+NOT_CHECKED = "not checked: whether the statements are true, and whether there are other partitions or later erasures"
 ERASURE_FIELDS = {"erasure", "reference", "requestedBy", "requestedAt", "heights"}
 HEIGHTS = re.compile(r"(\d+(-\d+)?(, \d+(-\d+)?)*)?", re.ASCII)
 # the number of a field in descriptor.proto
@@ -29,14 +30,17 @@ KIND, PLACE_NAME, STATE, DETAIL, UNTIL, IS_OWN = 1, 2, 3, 4, 5, 6
 
 
 def verify(text, stream_id, recoveries=()):
-    """Returns the state of the erasures and the lines of the report, or raises InvalidProof."""
+    """Returns the state of the erasures, and lines with the report and with what it lacks. Raises InvalidProof."""
     try:
         file, accepted = json.loads(text, object_pairs_hook=_without_repeats), {_id(each) for each in recoveries}
         _check(file["version"] == 1 and file["streams"], "it has another version, or no streams")
-        partitions = [_statements(each, _id(stream_id), accepted) for each in file["streams"]]
+        is_removed = not all(each["genesis"] for each in file["streams"])
+        _check(not is_removed, "its stream is removed, so nothing ties the signers to the stream's id")
+        chains = [_Chain(each, accepted) for each in file["streams"]]
+        partitions = [_statements(each, chain, _id(stream_id)) for each, chain in zip(file["streams"], chains)]
         state, lines = _report(partitions)
         _check(lines == file["report"], "its text does not match what the nodes have signed")
-        return state, lines
+        return state, lines + _unchecked(chains)
     except InvalidProof:
         raise
     except (ValueError, LookupError, TypeError, AttributeError, OverflowError, RecursionError) as error:
@@ -49,11 +53,16 @@ def _without_repeats(pairs):
     return dict(pairs)
 
 
-def _statements(fields, expected, recoveries):
+def _unchecked(chains):
+    count = max(_Message(chain.last.descriptor.one(SETTINGS)).one(PARTITIONS, 1) for chain in chains)
+    lacking = count - len({chain.stream for chain in chains})
+    line = f"not checked: {lacking} of the stream's {count} partitions, which may have unfinished erasures"
+    return [line, NOT_CHECKED] if lacking > 0 else [NOT_CHECKED]
+
+
+def _statements(fields, chain, expected):
     """Returns the statements about one partition, once the stream's id vouches for their signers."""
-    _check(fields["genesis"], "its stream is removed, so nothing ties the signers to the stream's id")
-    chain = _Chain(fields, recoveries)
-    _check_stream(chain, fields, expected, recoveries)
+    _check_stream(chain, fields, expected, chain.recoveries)
     name = _text(_Message(chain.first.descriptor.one(SETTINGS)), SETTINGS_NAME)
     _check((fields["name"], _id(fields["stream"])) == (name, chain.stream), "it names another stream than its genesis")
     _check("earlierErasures" not in fields, "it is one of an archive's files, and doesn't list the earlier erasures")
@@ -149,5 +158,5 @@ if __name__ == "__main__":
         result, report = verify(sys.stdin.read(), sys.argv[1], sys.argv[2:])
     except InvalidProof as error:
         sys.exit(f"The file is invalid: {error}")
-    print(*report, "not checked: whether the nodes' statements are true", sep="\n")
+    print(*report, sep="\n")
     sys.exit({"done": 0, "kept": 2}.get(result, 1))

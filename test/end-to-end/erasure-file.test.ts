@@ -2,6 +2,8 @@
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'chai'
+import { encodeErasureFile, readErasureFile, toText } from '../../src/chain/index.js'
+import { verifySignature } from '../../src/transport/signatures.js'
 import { checkErasures } from '../cluster/auditor.js'
 import { runCommand } from '../cluster/run-command.js'
 import { VirtualCluster } from '../cluster/virtual-cluster.js'
@@ -75,5 +77,28 @@ describe('the verifiers of a file of statements', () => {
       expect(file).to.contain(from)
       await expectAnswers(stream, file.replace(from, to), 1, 'nvalid')
     }
+  })
+
+  it('name the partitions that a file lacks, whose erasures may be unfinished', async () => {
+    const stream = await erased('parted', 'T-9', 3)
+    await stream.partitions[1]!.erase([0], { reference: 'T-9' })
+    const file = await statementOf(stream)
+    const [finished] = await readErasureFile(Buffer.from(file), verifySignature)
+
+    await expectAnswers(stream, file, 1, 'erasures of parted: in progress')
+    await expectAnswers(
+      stream,
+      toText(encodeErasureFile([finished!])),
+      0,
+      "not checked: 2 of the stream's 3 partitions"
+    )
+  })
+
+  it("say that they haven't checked added partitions, whose seals the file's author can leave out", async () => {
+    const stream = await erased('grown', 'T-9')
+    const file = await statementOf(stream)
+    await stream.alter({ partitions: 2 })
+
+    await expectAnswers(stream, file, 0, 'whether there are other partitions or later erasures')
   })
 })

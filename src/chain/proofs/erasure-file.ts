@@ -14,6 +14,7 @@ import { confirmStream, verifySeals } from './proof.js'
 import { firstSegment } from '../seals/seal-chain.js'
 import { trusting } from '../seals/certificate.js'
 import { acceptedRecoveries } from '../seals/recovery.js'
+import { partitionCountOf } from '../seals/settings.js'
 import type { VerifySignature } from '../seals/certificate.js'
 import type { JoinedReport } from './erasure-report.js'
 import type { ErasureStatement, StatedErasure } from './erasure-statement.js'
@@ -52,6 +53,11 @@ export interface ProvenErasures {
   readonly name: string
   /** false if the signers don't include a majority of its newest segment's copies: then they could be anyone */
   readonly isSignedByMajority: boolean
+  /**
+   * The whole stream has at least this many partitions. The evidence says nothing about the erasures of the other
+   * partitions, and a file may lack them.
+   */
+  readonly partitions: number
   readonly erasures: readonly StatedErasure[]
   /** true if the statements also cover earlier erasures, which the file doesn't list */
   readonly hasEarlier: boolean
@@ -138,10 +144,10 @@ async function verifyErasures (
   const listed = { erasures, hasEarlier: earlierDigest != null }
   const stated = { ...identityOf({ genesisBytes, statements }), ...listed, statements, report: reportOf(statements) }
   if (genesisBytes.length === 0) {
-    return { ...stated, isStreamConfirmed: stated.stream === expected, isSignedByMajority: false }
+    return { ...stated, isStreamConfirmed: stated.stream === expected, isSignedByMajority: false, partitions: 1 }
   }
   const first = firstSegment(genesisBytes)
-  const { shards } = (await verifySeals(first, seals, verify)).descriptor
+  const { shards, settings } = (await verifySeals(first, seals, verify)).descriptor
   const isStreamConfirmed = expected != null &&
     [first.stream, decodeGenesis(genesisBytes).partitionOf].includes(expected)
   const linking = isStreamConfirmed ? await confirmStream(expected, { genesisBytes, seals, link }, verify) : []
@@ -149,7 +155,7 @@ async function verifyErasures (
   const signers = new Set(statements.map(({ peerId }) => peerId))
   const isSignedByMajority = shards.filter(({ peerId }) => signers.has(peerId)).length >= majority(shards.length)
 
-  return { ...stated, isStreamConfirmed, isSignedByMajority }
+  return { ...stated, isStreamConfirmed, isSignedByMajority, partitions: partitionCountOf(settings) }
 }
 
 /** Returns the id and the name of a partition. Those of a removed one are only the nodes' word. */

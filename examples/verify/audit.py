@@ -139,7 +139,7 @@ def main():
     parser.add_argument("--has", action="append", required=True, type=matching(rf"{ID}(\.{ID})?", "a token or an id"))
     parser.add_argument("--recovery", action="append", default=[], type=matching(f"{ID}(,{ID})*", "ids of recoveries"))
     given = parser.parse_args()
-    audit = Audit(given.stream_id, given.has, [each for ids in given.recovery for each in ids.split(",")])
+    audit = Audit(given.stream_id, given.has, given.recovery)
     try:
         for proof in proofs_in(sys.stdin.buffer):
             sys.stdout.writelines(json.dumps(record) + "\n" for record in audit.add(proof))

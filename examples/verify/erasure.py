@@ -12,7 +12,7 @@ from base64 import b64decode
 from datetime import datetime, timedelta, timezone
 
 from verify import PARTITIONS, SETTINGS, InvalidProof, _Chain, _check, _check_stream, _has_majority, _has_signed
-from verify import _id, _Message, _sha
+from verify import _id, _Message, _recovery_ids, _sha
 
 EPOCH = datetime(1970, 1, 1, tzinfo=timezone.utc)
 LATEST_SECOND = 253402300799
@@ -32,7 +32,7 @@ KIND, PLACE_NAME, STATE, DETAIL, UNTIL, IS_OWN = 1, 2, 3, 4, 5, 6
 def verify(text, stream_id, recoveries=()):
     """Returns the state of the erasures, and lines with the report and with what it lacks. Raises InvalidProof."""
     try:
-        file, accepted = json.loads(text, object_pairs_hook=_without_repeats), {_id(each) for each in recoveries}
+        file, accepted = json.loads(text, object_pairs_hook=_without_repeats), _recovery_ids(recoveries)
         _check(file["version"] == 1 and file["streams"], "it has another version, or no streams")
         is_removed = not all(each["genesis"] for each in file["streams"])
         _check(not is_removed, "its stream is removed, so nothing ties the signers to the stream's id")

@@ -197,8 +197,9 @@ func (c *chain) checkCertificate(r certificate, s segment) {
 		c.signed = append(c.signed, r.Signatures...)
 		return
 	}
-	for _, accepted := range c.recoveries {
-		if bytes.Equal(id(accepted), sum([]byte("catenary/recovered/1"), claim)) {
+	// An entry may have several ids between commas, as `catenary stream recoveries` prints them.
+	for _, accepted := range strings.Split(strings.Join(c.recoveries, ","), ",") {
+		if accepted != "" && bytes.Equal(id(accepted), sum([]byte("catenary/recovered/1"), claim)) {
 			return
 		}
 	}

@@ -11,7 +11,7 @@ import { ANONYMOUS } from '../../src/access/users.js'
 import { RESOURCE } from '../../src/features/kafka/topics/config-definitions.js'
 import { KAFKA } from '../../src/features/kafka/wire/errors.js'
 import { freePorts } from '../../src/node/start/free-ports.js'
-import { verifySignature } from '../chain/examples.js'
+import { signer, verifySignature } from '../chain/examples.js'
 import { answerTo, VECTORS_FILE } from '../chain/proof-vectors.js'
 import { SignedStream } from '../chain/signed-stream.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
@@ -57,6 +57,20 @@ async function expectSummaries (program: string, ...args: string[]): Promise<voi
   expect(reportOn(proof, await stream.proof(3, 4))).to.match(/^1 .*several proofs/)
 }
 
+/** Checks that a verifier accepts the ids of recoveries as `stream recoveries` prints them. */
+async function expectJoinedIds (program: string, ...args: string[]): Promise<void> {
+  const stream = new SignedStream(undefined, [signer(4).peerId])
+  const ids: string[] = []
+  for (const text of ['first', 'second']) {
+    ids.push((await stream.recover()).recovery.id)
+    stream.append([text])
+  }
+  const input = encodeProof(await stream.proof(stream.end - 1, stream.end))
+  const { stderr } = spawnSync(program, [...args, stream.stream, ids.join()], { cwd: FOLDER, input, encoding: 'utf8' })
+
+  expect(stderr).to.match(/^valid: 1 with data/)
+}
+
 describe('the test vectors of proofs', () => {
   const vectors = JSON.parse(readFileSync(VECTORS_FILE, 'utf8')) as ProofVector[]
   const expectAnswers = (answers: readonly unknown[]): void => {
@@ -78,6 +92,7 @@ describe('the test vectors of proofs', () => {
     const python = pythonWith(this, 'cryptography')
 
     await expectSummaries(python, '-B', 'verify.py')
+    await expectJoinedIds(python, '-B', 'verify.py')
   })
 
   it('get them from the example in Go', async function () {
@@ -91,6 +106,7 @@ describe('the test vectors of proofs', () => {
         return status === 1 ? 'invalid' : JSON.parse(stdout) as unknown
       }))
       await expectSummaries(program)
+      await expectJoinedIds(program)
     } finally {
       await rm(folder, { recursive: true })
     }

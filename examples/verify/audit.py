@@ -20,6 +20,7 @@ from verify import InvalidProof, _check, _id, _id_text, verify_blocks
 EPOCH = datetime(1970, 1, 1, tzinfo=timezone.utc)
 PROOF_BYTES_MAX = 64 * 1024 * 1024
 ID = "b[a-z2-7]{52}"
+NOT_CHECKED = "not checked: whether later records or other partitions exist, and whether every event was recorded"
 
 
 class Audit:
@@ -78,7 +79,8 @@ class Audit:
         unfixed = max(self.found, default=first - 1) + 1
         if unfixed <= self.last_record:
             lines.append(f"not checked: whether records from height {unfixed} on were rewritten")
-        lines.append("not checked: whether later records exist, and whether every event was recorded")
+        # The file doesn't show partitions that were added after its last record.
+        lines.append(NOT_CHECKED)
         lines.append(f"token to keep: {self.token}" if self.token else "there is no record, so keep your earlier token")
         return lines
 

@@ -124,7 +124,7 @@ describe('the audit of a range', () => {
       'nothing up to a given token was rewritten since you got it. Their heights: 3',
       'not checked: the marks of erased records. Compare their heights with your list of erasures',
       'not checked: whether records from height 4 on were rewritten',
-      'not checked: whether later records exist, and whether every event was recorded',
+      'not checked: whether later records or other partitions exist, and whether every event was recorded',
       `token to keep: ${token}`
     ])
     expect(await catenary(`verify-proof ${await save('erased.proofs', file)} --stream ${stream.id}`))
@@ -202,6 +202,16 @@ describe('the audit of a range', () => {
         'nothing up to'
       ])
     expect(await refusal(`stream verify parted/1 --has ${ofZero.token}`)).to.contain(`doesn't contain ${ofZero.token}`)
+  })
+
+  it("doesn't pass for the whole stream if partitions were added after its last record", async () => {
+    const stream = await create('grown')
+    await append(stream, 0, 3)
+    await stream.alter({ partitions: 2 })
+    await append(stream.partitions[1]!, 3, 4)
+
+    expect(audit(python, await catenary('prove grown/0 --from start'), stream.id, [stream.id]).report.join('\n'))
+      .to.match(/^not checked: .*other partitions/m)
   })
 
   it('makes its proofs smaller where the records are large, and larger again after them', async () => {

@@ -173,6 +173,8 @@ describe('the audit of a range', () => {
       21,
       22
     ])
+    expect(await catenary(`stream verify compacted --has ${later.token}`))
+      .to.contain('not checked: whether the survivors were rewritten')
     expect(await refusal(`prove compacted --from ${survivor.height}`)).to.contain('Trimmed')
     expect(await refusal(`prove compacted --from ${survivor.height} --until ${survivor.height + 1}`))
       .to.contain('compacted part')

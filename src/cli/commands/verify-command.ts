@@ -212,7 +212,7 @@ async function verifyStream<Result extends VerifyResult> (
 }
 
 /** Describes how far the earlier tokens show that the history is unchanged, and names the token to keep. */
-function tokenLines ({ found, token }: VerifyResult): string[] {
+function tokenLines ({ found, token, survivors }: VerifyResult): string[] {
   const heights = Object.values(found).sort((a, b) => a - b)
   const lines: string[] = []
   if (heights.length === 0) {
@@ -222,6 +222,9 @@ function tokenLines ({ found, token }: VerifyResult): string[] {
     lines.push(`nothing up to a given token was rewritten since you got it. Their heights: ${heights.join(', ')}`)
     if (token != null && !(token in found)) {
       lines.push(`not checked: whether records after height ${last} were rewritten`)
+    }
+    if (survivors != null) {
+      lines.push("not checked: whether the survivors were rewritten, because the chain doesn't contain them")
     }
   }
   lines.push(token == null ? 'there is no record, and so no token to keep' : `token to keep: ${token}`)

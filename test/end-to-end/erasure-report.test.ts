@@ -3,7 +3,13 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { expect } from 'chai'
-import { BusyError, InvalidArgumentError, NotAllowedError, StaleCopyError } from '../../src/base/errors.js'
+import {
+  BusyError,
+  InvalidArgumentError,
+  LeaseLostError,
+  NotAllowedError,
+  StaleCopyError
+} from '../../src/base/errors.js'
 import { idToHash, reportLines } from '../../src/chain/index.js'
 import { encodeRuns } from '../../src/chain/run-codec.js'
 import { erasureStateOf } from '../../src/client/admin/erasure-state.js'
@@ -335,6 +341,44 @@ describe('the report of an erasure', function () {
     await orders.erasures.gone()
     expect(cluster.filesWith(SECRET)).to.deep.equal([])
   })
+
+  for (const loss of ['erased', 'trimmed', 'compacted']) {
+    it(`refuses the transaction of a member that has held a record which is ${loss}, and continues`, async () => {
+      const shipments = await create('shipments')
+      const stop = new AbortController()
+      const frozen = Promise.withResolvers<void>()
+      const errors: unknown[] = []
+      const consuming = orders.group('shipping', { from: 'start' }).consumeBatch(async deliveries => {
+        await frozen.promise
+        await client.transaction(tx => {
+          for (const delivery of deliveries) {
+            tx.append(shipments, { value: delivery.record.text() })
+            tx.ack(delivery)
+          }
+        })
+      }, { signal: stop.signal, onError: err => errors.push(err) })
+      await cluster.sleep(2_000)
+      if (loss === 'trimmed') {
+        await orders.trim({ before: 'end' })
+      } else if (loss === 'compacted') {
+        await orders.alter({ compact: true })
+        await orders.append({ key: 'ada', value: 'moved' })
+        await orders.compact()
+      }
+      await orders.eraseKey('ada', { ...NOW, tombstone: false })
+      await orders.erasures.gone()
+      await orders.append({ key: 'bob', value: 'later' })
+      frozen.resolve()
+      await cluster.sleep(20_000)
+      const { floor } = await orders.group('shipping').info()
+      stop.abort()
+      await consuming
+
+      expect((await textsOf(shipments)).sort()).to.deep.equal(loss === 'trimmed' ? ['later'] : ['bob', 'later'])
+      expect(errors[0]).to.be.instanceOf(LeaseLostError)
+      expect([floor, cluster.filesWith(SECRET)]).to.deep.equal([(await orders.tail()).end, []])
+    })
+  }
 
   describe("with the results of a group's transactions", () => {
     beforeEach(async () => {

@@ -4,6 +4,7 @@ import {
   BusyError,
   DeadlineError,
   InvalidArgumentError,
+  LeaseLostError,
   PartitionsChangedError,
   ProducerForgottenError,
   StreamLockedError,
@@ -23,6 +24,7 @@ import {
 } from '../../../chain/index.js'
 import { TRANSACTION_RECORDS_MAX } from '../../../chain/pb/options.pb.js'
 import { ensureCopier } from '../../../cluster/add-copier.js'
+import { failedBlocksOf } from '../../groups/node/dead-letter-blocks.js'
 import { coordinatorOf, TRANSACTION_STREAMS } from '../rules/coordinator-streams.js'
 import { COMMIT_BYTES_MAX, commitBytesOf, stagedFrameBytesMax } from '../rules/limits.js'
 import { Refusal } from '../rules/refusal.js'
@@ -53,7 +55,9 @@ const LARGE_BLOCK_EXTRA_BYTES = 20
 
 export interface NativeCommitOptions {
   readonly access: Access
-  readonly catalog: Pick<CatalogActor, 'byName' | 'byStream' | 'nameOf' | 'partitionCount' | 'partitionsOf' | 'state'>
+  readonly catalog:
+    Pick<CatalogActor, 'byName' | 'byStream' | 'nameOf' | 'partitionCount' | 'partitionsOf' | 'state'> &
+    Pick<CatalogActor, 'firstErasedIn' | 'lastDueOf' | 'unsearchedBelow'>
   readonly catalogStream: Pick<CatalogStream, 'catchUp' | 'recheck' | 'submit'>
   /** id of the catalog */
   readonly cluster: StreamId
@@ -147,12 +151,57 @@ async function recordTargets (
 ): Promise<void> {
   const { catalog } = options
   const groupName = catalog.nameOf(group) ?? ''
-  const source = catalog.byName(sourceOfGroupStream(groupName))?.stream
+  const source = sourceOf(group, options)
+  for (const target of new Set(targets.map(({ stream }) => catalog.byStream(stream)?.genesis.partitionOf ?? stream))) {
+    await ensureCopier(options, { source, target, name: groupOfStream(groupName), kind: 'transactions' })
+  }
+}
+
+function sourceOf (group: StreamId, { catalog }: NativeCommitOptions): StreamId {
+  const source = catalog.byName(sourceOfGroupStream(catalog.nameOf(group) ?? ''))?.stream
   if (source == null) {
     throw new StreamNotFoundError(group)
   }
-  for (const target of new Set(targets.map(({ stream }) => catalog.byStream(stream)?.genesis.partitionOf ?? stream))) {
-    await ensureCopier(options, { source, target, name: groupOfStream(groupName), kind: 'transactions' })
+
+  return source
+}
+
+/**
+ * Refuses the results of a record that an erasure has covered since the member read it. A person may already have
+ * searched the targets. Returns a check for the moment of the decision, which fails if another erasure has become due.
+ *
+ * @throws {LeaseLostError} if a record is erased, or is among the lost ones that a search couldn't see
+ */
+async function checkOriginals ({ group, blocks }: GroupAcks, options: NativeCommitOptions): Promise<() => void> {
+  const { catalog, client, clock } = options
+  const source = sourceOf(group, options)
+  const lastDue = catalog.lastDueOf(source)
+  const heights = lastDue == null ? [] : blocks.map(({ height }) => height)
+  const erased = heights.find(from => catalog.firstErasedIn(source, { from, to: from + 1 }) != null)
+  if (erased != null) {
+    throw new LeaseLostError(erased, 'it was erased')
+  }
+  const searchedFrom = catalog.unsearchedBelow(source)
+  const older = heights.filter(height => height < searchedFrom)
+  if (older.length > 0) {
+    // Only a new read shows which of these records are left, such as the survivors of a compaction.
+    const late = (): Error => new BusyError("The group's records can't be read", REPEAT_AFTER_MS)
+    const left = await withDeadline(
+      clock,
+      WAIT_MS,
+      { late },
+      async signal => await failedBlocksOf(await client.openPartition(source, { signal }), older, signal)
+    )
+    const lost = older.find(height => !left.has(height))
+    if (lost != null) {
+      throw new LeaseLostError(lost, "it was trimmed or compacted, so an erasure couldn't search it")
+    }
+  }
+
+  return () => {
+    if (catalog.lastDueOf(source) !== lastDue) {
+      throw new BusyError("An erasure has become due in the group's stream", REPEAT_AFTER_MS)
+    }
   }
 }
 
@@ -174,9 +223,11 @@ async function commit (frames: readonly FrameToStage[], call: Call, options: Nat
       await coordinator.checkUnhandled(acks)
       await recordTargets(acks.group, targets, options)
     }
+    const checkNoErasure = acks == null || targets.length === 0 ? undefined : await checkOriginals(acks, options)
     if (coordinator.pause.isOn) {
       await coordinator.pause.over()
     }
+    checkNoErasure?.()
     for (const target of targets) {
       access.demand(peer, 'append', { stream: target.stream })
       checkStillOpen(target, coordinator, options)

@@ -342,6 +342,28 @@ describe('the report of an erasure', function () {
     expect(cluster.filesWith(SECRET)).to.deep.equal([])
   })
 
+  it("doesn't let a member deliver a failing record again from its memory", async () => {
+    const stop = new AbortController()
+    const seen: string[] = []
+    const consuming = orders.group('billing', { from: 'start' }).consume(({ record }) => {
+      seen.push(record.text())
+      if (record.text() === SECRET) {
+        throw new Error('no such account')
+      }
+    }, { signal: stop.signal, onError: () => {} })
+    await cluster.sleep(2_000)
+    await orders.eraseKey('ada', NOW)
+    await orders.erasures.gone()
+    const before = seen.splice(0)
+    await cluster.sleep(60_000)
+    const { floor } = await orders.group('billing').info()
+    stop.abort()
+    await consuming
+
+    expect(before).to.contain(SECRET)
+    expect([seen, floor]).to.deep.equal([[], (await orders.tail()).end])
+  })
+
   for (const loss of ['erased', 'trimmed', 'compacted']) {
     it(`refuses the transaction of a member that has held a record which is ${loss}, and continues`, async () => {
       const shipments = await create('shipments')

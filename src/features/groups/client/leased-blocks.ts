@@ -288,6 +288,14 @@ export class LeasedBlocks {
     this.#handedOut.delete(deliveries)
   }
 
+  /**
+   * Drops the kept frames with these blocks, so that another delivery reads them again. A block that keeps failing
+   * would otherwise be delivered from memory forever, even after its erasure.
+   */
+  dropFramesWith (runs: readonly Run[]): void {
+    this.#kept = this.#kept.filter(({ frame }) => !runs.some(({ from, to }) => from < frame.end && frame.height < to))
+  }
+
   /** Marks one delivered block as lost to other members. */
   loseOne (delivery: Delivery, reason: string): void {
     delivery.lose(reason)

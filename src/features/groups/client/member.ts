@@ -340,9 +340,13 @@ export class Member implements Holder {
     { isAwaited = false, ...options }: SettleOptions = {}
   ): Promise<Decision> {
     const left = taken.every(({ isSettled }) => !isSettled) ? taken : taken.filter(({ isSettled }) => !isSettled)
+    const parts = partsOf(left)
+    if (how !== 'done') {
+      this.#leased.dropFramesWith(parts)
+    }
     // The settlement only gets the list of deliveries if something waits for the coordinator's answer: a caller, or
     // later blocks of the same keys. Otherwise the deliveries needn't stay in memory until that answer arrives.
-    const settled = this.#settlements.settle(partsOf(left), how, {
+    const settled = this.#settlements.settle(parts, how, {
       options,
       deliveries: isAwaited || this.#leased.waitsForKeys ? left : []
     })

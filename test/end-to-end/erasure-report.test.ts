@@ -74,6 +74,19 @@ describe('the report of an erasure', function () {
     await source.pipe(target, { name: 'copy', onProgress, signal: stop.signal })
   }
 
+  /** Copies the new records of a stream with one transaction of a group. The copies have no keys. */
+  async function ship (source: Stream, target: Stream): Promise<void> {
+    const group = source.group('shipping', { from: 'start' })
+    const deliveries = await group.fetch(100)
+    await client.transaction(tx => {
+      for (const delivery of deliveries) {
+        tx.append(target, { value: delivery.record.text() })
+        tx.ack(delivery)
+      }
+    })
+    await group.close()
+  }
+
   async function trimAll (stream: Stream): Promise<void> {
     await stream.trim({ before: 'end' })
     await stream.append({ key: 'bob', value: 'later' })
@@ -443,6 +456,53 @@ describe('the report of an erasure', function () {
       await orders.erasures.gone()
       expect(cluster.filesWith(SECRET)).to.deep.equal([])
     })
+  })
+
+  it("isn't settled by a search in the target from before the erasure was due", async () => {
+    const shipments = await create('shipments')
+    await orders.eraseKey('ada', { ...NOW, delayMs: 30_000 })
+    await shipments.eraseKey('ada', { ...NOW, delayMs: 30_000 })
+    await ship(orders, shipments)
+    expect((await erasedInCluster(orders)).state).to.equal('your action')
+
+    await shipments.erase([0], NOW)
+    await shipments.eraseKey('ada', NOW)
+    await orders.erasures.gone()
+    expect(cluster.filesWith(SECRET)).to.deep.equal([])
+  })
+
+  it("isn't settled by a search in the target's own target from before the target's erasure was due", async () => {
+    const shipments = await create('shipments')
+    const labels = await create('labels')
+    await ship(orders, shipments)
+    await orders.eraseKey('ada', NOW)
+    await shipments.erase([0], { ...NOW, delayMs: 30_000 })
+    await shipments.eraseKey('ada', NOW)
+    await labels.eraseKey('ada', NOW)
+    await ship(shipments, labels)
+    expect(leftInCluster(await erasedInCluster(orders)).join()).to.contain('catenary stream erase labels')
+
+    await labels.erase([0], NOW)
+    await labels.eraseKey('ada', NOW)
+    await orders.erasures.gone()
+    expect(cluster.filesWith(SECRET)).to.deep.equal([])
+  })
+
+  it('becomes done among streams whose transactions write to each other', async () => {
+    const shipments = await create('shipments')
+    const returns = await create('returns')
+    await orders.erase([0], { delayMs: 0 })
+    await ship(orders, shipments)
+    await ship(shipments, returns)
+    await returns.append({ value: 'returned' })
+    await ship(returns, shipments)
+    await shipments.append({ value: 'shipped' })
+    await ship(shipments, orders)
+    for (const stream of [orders, shipments, returns, orders]) {
+      await stream.eraseKey('ada', NOW)
+    }
+
+    await orders.erasures.gone({ reference: 'T-9' })
   })
 
   it("isn't done while the trimmed files of a target that isn't erasable have the copies", async () => {

@@ -6,7 +6,7 @@ import { groupBy } from '../../base/group-by.js'
 import { isPending } from '../../cluster/state/erasures.js'
 import { stepsSince } from '../../cluster/state/steps.js'
 import { isMerged } from '../../protocols/admin/merged-erasure.js'
-import { answers, referenceOf } from './merged-requests.js'
+import { referenceOf, searchableAfter } from './merged-requests.js'
 import type { PlaceEntry } from '../../actors/maintenance/data-place.js'
 import type { Height, StreamId } from '../../chain/index.js'
 import type { CatalogActor } from '../../cluster/catalog.js'
@@ -97,12 +97,13 @@ export class ErasureCoverage {
     const partitions = named.map(({ stream }) => stream)
     const originals = covered.erasures.flatMap(one => isMerged(one) ? this.#unmerged(one, covered, partitions) : one)
     const byReference = partitions.map(stream => groupBy(this.#requestsOf(stream), ({ reference }) => reference))
+    const after = this.#searchableAfter(entry.stream!, originals)
     const unsettled: CoveredRequest[] = []
     const pending: CoveredEntry[] = []
     for (const original of originals) {
       const alike = byReference.flatMap(ofPartition => ofPartition.get(referenceOf(original)) ?? [])
-      const requests = alike.filter(request => answers(request, original))
-      if (requests.length === 0) {
+      const requests = alike.filter(({ height }) => height !== original.height)
+      if (!alike.some(({ height }) => height > after(original))) {
         unsettled.push(original)
       }
       for (const request of requests) {
@@ -123,6 +124,25 @@ export class ErasureCoverage {
   }
 
   /**
+   * Returns a function with the height in the catalog after which a person has to search the copies of `source`. If
+   * that is a target itself, the person's erasures there have to be due too.
+   */
+  #searchableAfter (source: StreamId, originals: readonly CoveredRequest[]): (original: CoveredRequest) => Height {
+    const inRoot = searchableAfter([...this.erasures, ...originals], this.#isInCycle(this.#root))
+    const followUps = this.#isInCycle(source) ? [] : this.#followUps.filter(({ request }) => request.stream === source)
+    const byOriginal = groupBy(followUps.filter(({ request }) => !isMerged(request)), ({ original }) => original.height)
+
+    return original => {
+      const inSource = byOriginal.get(original.height) ?? []
+      return inSource.reduce((last, { request }) => Math.max(last, request.due ?? Infinity), inRoot(original))
+    }
+  }
+
+  #isInCycle (stream: StreamId): boolean {
+    return this.#catalog.copyGraph().after([stream]).has(stream)
+  }
+
+  /**
    * Returns the merged erasures that an entry concerns, except for those whose answers are merged too. It isn't known
    * which answer is whose then, so whatever is left of one of them concerns all merged erasures.
    */
@@ -135,7 +155,7 @@ export class ErasureCoverage {
       this.#followUps.push({ request, original: merged })
     }
 
-    return this.#merged.unanswered(this.#root, partitions)
+    return this.#merged.unanswered(this.#root, partitions, this.#isInCycle(this.#root))
       .filter(({ due }) => due! >= since && due! < (entry.below ?? Infinity))
   }
 

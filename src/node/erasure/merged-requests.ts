@@ -27,9 +27,27 @@ export function referenceOf ({ height, reference }: CoveredRequest): string {
   return reference === '' ? `erasure-${height}` : reference
 }
 
-/** Returns true if a request in a stream with copies is what the report of `original` has asked a person for. */
-export function answers (request: CoveredRequest, original: CoveredRequest): boolean {
-  return request.reference === referenceOf(original) && request.height !== original.height
+/**
+ * Returns a function with the height in the catalog after which a person has to search a target for an original. Until
+ * an erasure is due, its records can still be copied.
+ *
+ * @param isInCycle - true if the originals' stream gets copies of itself. Each answer there is an original too, so only
+ *   the first erasure of a reference counts. Otherwise the last answer would always need another one
+ */
+export function searchableAfter (
+  originals: readonly CoveredRequest[],
+  isInCycle: boolean
+): (original: CoveredRequest) => Height {
+  if (!isInCycle) {
+    return ({ due }) => due!
+  }
+  const firstDue = new Map<string, Height>()
+  for (const original of originals) {
+    const reference = referenceOf(original)
+    firstDue.set(reference, Math.min(original.due ?? Infinity, firstDue.get(reference) ?? Infinity))
+  }
+
+  return original => firstDue.get(referenceOf(original))!
 }
 
 export class MergedRequests {
@@ -41,17 +59,19 @@ export class MergedRequests {
   }
 
   /** Returns a stream's merged requests that no merged request in these partitions of a target answers. */
-  unanswered (stream: StreamId, partitions: readonly StreamId[]): readonly CoveredRequest[] {
+  unanswered (stream: StreamId, partitions: readonly StreamId[], isInCycle: boolean): readonly CoveredRequest[] {
     const counts = [stream, ...partitions].map(one => this.#countOf(one))
 
-    return this.#recall(`${stream} ${partitions[0]}`, counts.join(), () => {
+    return this.#recall(`${stream} ${partitions[0]}`, `${counts.join()} ${isInCycle}`, () => {
       const newest = new Map<string, CoveredRequest>()
       for (const request of partitions.flatMap(partition => this.#read(partition))) {
         if (request.height > (newest.get(request.reference)?.height ?? -1)) {
           newest.set(request.reference, request)
         }
       }
-      return this.#read(stream).filter(original => !answers(newest.get(referenceOf(original)) ?? original, original))
+      const originals = this.#read(stream)
+      const after = searchableAfter(originals, isInCycle)
+      return originals.filter(original => (newest.get(referenceOf(original))?.height ?? -1) <= after(original))
     })
   }
 

@@ -348,7 +348,7 @@ describe('the report of an erasure', function () {
     expect(leftInCluster(await orders.erasures.report()).join()).to.contain("it is removed, and can't be searched")
 
     expect(leftInCluster(await erasedInCluster(orders))).to.deep.equal([
-      'mails: it has results of records that are gone. Find them, and run catenary stream erase mails with the same reference (if it has none: erasure-NUMBER)'
+      'mails: it has results of records that are gone. Find them, and run catenary stream erase mails with the same reference (if it has none: erasure-NUMBER). Without a key or a header, add --searched'
     ])
     await mails.eraseKey('ada', NOW)
     await orders.erasures.gone()
@@ -505,6 +505,39 @@ describe('the report of an erasure', function () {
     await orders.erasures.gone({ reference: 'T-9' })
   })
 
+  it("isn't settled by heights alone, because they don't cover the target's trimmed records", async () => {
+    const shipments = await create('shipments')
+    await ship(orders, shipments)
+    await shipments.trim({ before: 'end' })
+    await orders.append({ key: 'ada', value: 'second order' })
+    await ship(orders, shipments)
+    await orders.eraseKey('ada', NOW)
+    const { height } = (await shipments.poll())[0]!
+    await shipments.erase([height], NOW)
+    expect((await erasedInCluster(orders)).state).to.equal('your action')
+
+    expect((await catenary(`stream erase shipments ${height} --searched --now --reference T-9`)).code).to.equal(0)
+    await orders.erasures.gone()
+    expect(cluster.filesWith(SECRET)).to.deep.equal([])
+  })
+
+  it('becomes done if a person finds nothing in a target of bytes', async () => {
+    const totals = await create('totals', { content: 'bytes' })
+    const stop = new AbortController()
+    const piping = orders.pipe(totals, { name: 'sum', map: () => '1', signal: stop.signal })
+    await eventually('both results are written', async () => (await totals.poll()).length === 2)
+    stop.abort()
+    await piping
+    await trimAll(orders)
+    await orders.eraseKey('carl', NOW)
+    expect((await erasedInCluster(orders)).state).to.equal('your action')
+
+    expect((await catenary('stream erase totals --searched --now')).code).to.equal(2)
+    expect((await catenary('stream erase totals --searched --now --reference T-9')).code).to.equal(0)
+    await orders.erasures.gone()
+    expect(await textsOf(totals)).to.have.length(2)
+  })
+
   it("isn't done while the trimmed files of a target that isn't erasable have the copies", async () => {
     const invoices = await create('invoices', { erasable: false })
     await copy(orders, invoices)
@@ -603,7 +636,7 @@ describe('the report of an erasure', function () {
     await backup(client, folder)
     expect((await linesOf()).slice(2)).to.deep.equal([
       " waiting the backup B: older runs have records that the search couldn't see. They expire, or a lower --keep deletes them",
-      ' your action invoices: it has results of records that are gone. Find them, and run catenary stream erase invoices with the same reference (if it has none: erasure-NUMBER)'
+      ' your action invoices: it has results of records that are gone. Find them, and run catenary stream erase invoices with the same reference (if it has none: erasure-NUMBER). Without a key or a header, add --searched'
     ])
     await backup(client, folder, { keep: 1 })
     expect((await catenary('stream erasures orders --wait')).code).to.equal(1)

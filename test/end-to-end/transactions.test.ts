@@ -193,10 +193,11 @@ describe('transactions', () => {
       await source.eraseKey('k1', { delayMs: 0, reference: 'T-1' })
       const report = await erasedInCluster(source)
       expect([leftInCluster(report), report.groups]).to.deep.equal([
-        ["results: a group's transactions have written results to it. Find them, and run catenary stream erase results with the same reference (if it has none: erasure-NUMBER)"],
+        ["results: a group's transactions have written results to it. Find them, and run catenary stream erase results with the same reference (if it has none: erasure-NUMBER). Without a key or a header, add --searched"],
         ['idle', 'worker']
       ])
       await target.erase([0], { delayMs: 0, reference: 'T-1' })
+      await target.eraseKey('k1', { delayMs: 0, reference: 'T-1' })
       expect(leftInCluster(await erasedInCluster(source))).to.deep.equal([])
       expect(await valuesOf(source)).to.have.length(199)
     })

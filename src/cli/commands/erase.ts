@@ -11,6 +11,7 @@ import {
   requestAll,
   searchKey,
   searchSelector,
+  withCoverage,
   worthRequests
 } from '../../client/admin/key-erasure.js'
 import { NOTHING_SEARCHED } from '../../protocols/admin/nothing-searched.js'
@@ -37,6 +38,7 @@ interface EraseArguments extends SelectionArguments {
   readonly stream: string
   readonly records?: readonly string[]
   readonly list?: string
+  readonly searched: boolean
   readonly asEvents: boolean
   readonly tombstone: boolean
   readonly reference?: string
@@ -69,6 +71,11 @@ export const eraseCommand = defineCommand<EraseArguments>(
           textOption('all records with this key up to now, in all partitions')
         )
         .option('header', selectHeaderOption)
+        .option('searched', {
+          type: 'boolean',
+          default: false,
+          describe: 'you have searched the whole stream, as a report has asked, and found the named records or none'
+        })
         .option('as-events', {
           type: 'boolean',
           default: false,
@@ -105,7 +112,10 @@ export const eraseCommand = defineCommand<EraseArguments>(
       const { stream: name, records = [], list, recordKey, header, cancel } = given
       const where = whereOf(given)
       const ways = [records.length > 0, list != null, where != null, cancel != null].filter(Boolean)
-      if (ways.length !== 1) {
+      if (given.searched && (given.reference == null || where != null || cancel != null)) {
+        throw new UsageError('--searched needs --reference, and only goes with tokens, heights or --list')
+      }
+      if (ways.length > 1 || (ways.length === 0 && !given.searched)) {
         throw new UsageError(
           'Name the records to erase: their tokens or heights, --list FILE, --record-key KEY, or --header NAME=VALUE'
         )
@@ -140,7 +150,7 @@ async function eraseBlocks (
   const { selector, key, now, reference } = plan
   const signal = terminal.interrupt
   const found = selector == null
-    ? await namedBlocks(stream, plan, terminal)
+    ? await listedBlocks(stream, plan, terminal)
     : worthRequests(await searchedBlocks(stream, { key, selector }, signal))
   for (const { partition, blocks } of found) {
     if (selector == null) {
@@ -263,15 +273,29 @@ function nextStepOf ({ height, name, due, dueAt }: NamedErasure): string {
     : `erasure ${height}: nodes are destroying the data. To wait for them: catenary stream erasures ${name} --wait`
 }
 
+/** Returns the blocks that the arguments name. With `--searched`, they count as the result of a search. */
+async function listedBlocks (stream: Stream, plan: ErasePlan, terminal: Terminal): Promise<FoundBlocks[]> {
+  const named = await namedBlocks(stream, plan, terminal)
+  if (!plan.searched) {
+    return named
+  }
+  const found = await stream.parts.each(async partition => {
+    const blocks = named.filter(one => one.partition.id === partition.id).flatMap(one => one.blocks)
+    return await withCoverage(partition, blocks.sort((a, b) => a.height - b.height), terminal.interrupt)
+  })
+
+  return worthRequests(found)
+}
+
 /** Returns the blocks that the arguments name, which may be in several partitions. */
 async function namedBlocks (
   stream: Stream,
-  { records = [], list }: ErasePlan,
+  { records = [], list, searched }: ErasePlan,
   { cwd, interrupt: signal }: Terminal
 ): Promise<FoundBlocks[]> {
   const lines = list == null ? records : (await readFile(resolve(cwd, list), 'utf8')).split('\n')
   const texts = lines.map(text => text.trim()).filter(text => text !== '')
-  if (texts.length === 0) {
+  if (texts.length === 0 && !searched) {
     throw new Error(`nothing to erase: ${list ?? 'the command'} names no records`)
   }
   const named = await byPartition(stream, texts, signal)

@@ -195,7 +195,11 @@ export async function searchKey (partition: Partition, key: Uint8Array, signal?:
 }
 
 /** Adds what a search has covered. It is asked afterwards, so that records which were trimmed meanwhile count too. */
-async function withCoverage (partition: Partition, blocks: NamedBlocks, signal: AbortSignal): Promise<FoundBlocks> {
+export async function withCoverage (
+  partition: Partition,
+  blocks: NamedBlocks,
+  signal: AbortSignal
+): Promise<FoundBlocks> {
   const { firstKept, lastRecovery } = await partition.provenDescriptor(signal)
   const searchedFrom = firstKept?.height ?? 0
 

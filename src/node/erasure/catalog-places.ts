@@ -18,7 +18,8 @@ import type { Copier } from '../../cluster/state/copiers.js'
 import type { CoveredRequest, MergedRequests } from './merged-requests.js'
 
 const SAME_REFERENCE = 'with the same reference (if it has none: erasure-NUMBER)'
-const ERASE_COMMAND = `catenary stream erase ${THE_STREAM} ${SAME_REFERENCE}`
+const ERASE_COMMAND = `catenary stream erase ${THE_STREAM} ${SAME_REFERENCE}. ` +
+  'Without a key or a header, add --searched'
 const ERASE_THERE = `Find them, and run ${ERASE_COMMAND}`
 
 export interface CatalogPlacesOptions {

@@ -6,7 +6,7 @@ import { groupBy } from '../../base/group-by.js'
 import { isPending } from '../../cluster/state/erasures.js'
 import { stepsSince } from '../../cluster/state/steps.js'
 import { isMerged } from '../../protocols/admin/merged-erasure.js'
-import { referenceOf, searchableAfter } from './merged-requests.js'
+import { isSearch, referenceOf, searchableAfter } from './merged-requests.js'
 import type { PlaceEntry } from '../../actors/maintenance/data-place.js'
 import type { Height, StreamId } from '../../chain/index.js'
 import type { CatalogActor } from '../../cluster/catalog.js'
@@ -103,7 +103,7 @@ export class ErasureCoverage {
     for (const original of originals) {
       const alike = byReference.flatMap(ofPartition => ofPartition.get(referenceOf(original)) ?? [])
       const requests = alike.filter(({ height }) => height !== original.height)
-      if (!alike.some(({ height }) => height > after(original))) {
+      if (!alike.some(request => isSearch(request) && request.height > after(original))) {
         unsettled.push(original)
       }
       for (const request of requests) {

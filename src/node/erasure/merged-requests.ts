@@ -27,6 +27,11 @@ export function referenceOf ({ height, reference }: CoveredRequest): string {
   return reference === '' ? `erasure-${height}` : reference
 }
 
+/** Only a search covers the records that its stream has lost. A list of heights leaves them in files and backups. */
+export function isSearch ({ searchedFrom }: CoveredRequest): boolean {
+  return searchedFrom != null
+}
+
 /**
  * Returns a function with the height in the catalog after which a person has to search a target for an original. Until
  * an erasure is due, its records can still be copied.
@@ -64,7 +69,7 @@ export class MergedRequests {
 
     return this.#recall(`${stream} ${partitions[0]}`, `${counts.join()} ${isInCycle}`, () => {
       const newest = new Map<string, CoveredRequest>()
-      for (const request of partitions.flatMap(partition => this.#read(partition))) {
+      for (const request of partitions.flatMap(partition => this.#read(partition)).filter(isSearch)) {
         if (request.height > (newest.get(request.reference)?.height ?? -1)) {
           newest.set(request.reference, request)
         }
@@ -88,7 +93,7 @@ export class MergedRequests {
     }
 
     return this.#recall(stream, `${this.#countOf(stream)} ${recoveredAt}`, () => {
-      const searches = this.#read(stream).filter(({ searchedFrom }) => searchedFrom != null)
+      const searches = this.#read(stream).filter(isSearch)
       return [...new Map(searches.map(search => [referenceOf(search), search])).values()]
         .filter(({ height, searchedFrom: from }) => from === NOTHING_SEARCHED || (from !== 0 && height < recoveredAt))
     })

@@ -551,6 +551,20 @@ describe('the report of an erasure', function () {
     expect(cluster.filesWith(SECRET)).to.deep.equal([])
   })
 
+  it("isn't settled by a search in a target that isn't erasable, if the copies were trimmed after it", async () => {
+    const invoices = await create('invoices', { erasable: false })
+    await copy(orders, invoices)
+    await orders.eraseKey('ada', NOW)
+    await erasedInCluster(orders)
+    await invoices.eraseKey('invoice of ada', NOW)
+    await trimAll(invoices)
+    expect((await erasedInCluster(orders)).state).to.equal('your action')
+
+    await invoices.eraseKey('ada', { ...NOW, delayMs: 30_000 })
+    await orders.erasures.gone()
+    expect(cluster.filesWith(SECRET)).to.deep.equal([])
+  })
+
   it("deletes the archive's trimmed objects and their versions without the usual delay", async () => {
     await cluster.stop()
     cluster = await VirtualCluster.start(3, { hasArchive: true })

@@ -153,9 +153,12 @@ export class Targets implements DataPlace {
     }
     const place = { kind: 'stream', about } as const
     const action = { ...place, state: 'action', isSettledByErasure: true } as const
-    // Only a search in the target makes its trimmed files and the backups' older runs count.
+    // Only a search after the trim makes the target's trimmed files and the backups' older runs count.
+    const isSettledByErasure = catalog.unsearchedBelow(about) >= keptEnd ||
+      catalog.erasuresOf(about).some(one => isPending(one) && (one.searchedFrom ?? 0) >= keptEnd)
+    const trimmed = `trimmed files and backups may still have its copies. Run ${ERASE_COMMAND}`
     const ofKept: PlaceEntry = startHeightOf(head.descriptor) >= keptEnd
-      ? { ...action, detail: `trimmed files and backups may still have its copies. Run ${ERASE_COMMAND}` }
+      ? { ...action, isSettledByErasure, detail: trimmed }
       : { ...place, state: 'kept', detail: "its copies aren't erasable, and stay until a trim" }
 
     return [

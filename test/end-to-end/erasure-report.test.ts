@@ -1,5 +1,5 @@
 /** An erasure is done when no place that the cluster knows has the data. */
-import { mkdtemp, rm } from 'node:fs/promises'
+import { cp, mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { expect } from 'chai'
@@ -638,6 +638,21 @@ describe('the report of an erasure', function () {
     expect(await failureOf((await cluster.connect()).cluster.forgetBackup(folder))).to.be.instanceOf(NotAllowedError)
     expect((await catenary('backup forget backup')).code).to.equal(0)
     await orders.erasures.gone()
+  })
+
+  it('waits for both a backup and its copy, once each has had a run', async () => {
+    const second = join(cluster.dir, 'second')
+    await backup(client, folder)
+    await cp(folder, second, { recursive: true })
+    await backup(client, second)
+    await orders.eraseKey('ada', NOW)
+    await erasedInCluster(orders)
+    await backup(client, second)
+    expect((await linesOf()).join()).to.contain('waiting the backup B: its next run')
+
+    await backup(client, folder)
+    await orders.erasures.gone()
+    expect([await filesWith(folder, SECRET), await filesWith(second, SECRET)]).to.deep.equal([[], []])
   })
 
   it('deletes trimmed files, waits for older runs, and names the results of trimmed records', async () => {

@@ -24,6 +24,7 @@ import {
   isHashId,
   namedBySeal,
   sha256,
+  toHex,
   toText,
   trusting
 } from '../../../chain/index.js'
@@ -279,8 +280,16 @@ export class BackupFolder {
     await this.#put(CATALOG_KEY, state)
   }
 
-  /** Returns the random id by which the cluster knows this backup, and creates it if necessary. It needs the lock. */
+  /**
+   * Returns the id by which the cluster knows this backup. It needs the lock. The id depends on the location too, so
+   * that a copy of the files can't report an erasure for the original.
+   */
   async id (): Promise<string> {
+    return toHex(sha256(fromText(`${await this.#storedId()} ${this.path}`)).subarray(0, ID_BYTES))
+  }
+
+  /** Returns the random part of the id, and creates it if necessary. */
+  async #storedId (): Promise<string> {
     const stored = toText(await this.store.get(ID_KEY) ?? new Uint8Array(0)).trim()
     if (/^[0-9a-f]{32}$/.test(stored)) {
       return stored

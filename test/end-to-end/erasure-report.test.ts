@@ -722,6 +722,16 @@ describe('the report of an erasure', function () {
     await orders.erasures.gone()
   })
 
+  it("names a removed stream with the same name, which the erasure doesn't cover", async () => {
+    await orders.remove()
+    await create('orders')
+    const { stderr } = await catenary('stream erase orders --record-key ada --now')
+
+    expect(stderr).to.contain(`catenary stream erase ${orders.id}`)
+    expect((await catenary(`stream erase ${orders.id} --record-key ada --now`)).code).to.equal(0)
+    expect((await catenary(`stream erasures ${orders.id}`)).stdout).to.contain('it is removed')
+  })
+
   it('knows its copiers, backups and former nodes after a restore, and asks for those that are newer', async () => {
     await copy(orders, await create('invoices'))
     folder = join(await mkdtemp(join(tmpdir(), 'catenary-report-')), 'backup')

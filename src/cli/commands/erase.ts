@@ -133,6 +133,9 @@ export const eraseCommand = defineCommand<EraseArguments>(
           await cancelErasure(client, { name, partitions }, cancel, terminal, output)
           return
         }
+        if (stream != null && selector != null) {
+          await noteRemoved(stream.name, context)
+        }
         const erasures = stream == null
           ? await eraseRemoved(partitions, plan, context)
           : await eraseBlocks(stream, plan, context)
@@ -141,6 +144,14 @@ export const eraseCommand = defineCommand<EraseArguments>(
     }
   }
 )
+
+/** Names the removed streams that had the same name. They may have the person's records too. */
+async function noteRemoved (name: string, { client, terminal, output }: ClusterContext): Promise<void> {
+  const removed = await client.listRemoved({ signal: terminal.interrupt })
+  for (const { stream } of removed.filter(one => one.name === name)) {
+    output.note(`this doesn't cover a removed stream with the same name. For that: catenary stream erase ${stream} …`)
+  }
+}
 
 async function eraseBlocks (
   stream: Stream,

@@ -222,7 +222,8 @@ const UNLISTED_PLACES: PlaceEntry = {
   kind: 'node',
   name: 'the former nodes and backups that are newer than the restored backup',
   state: 'action',
-  detail: `the cluster can't list them. An operator has to wipe or delete any, and run catenary node forget ${UNLISTED}`
+  detail: "the cluster can't list them, nor an archive that it hasn't taken over. An operator has to wipe or delete " +
+    `any, and run catenary node forget ${UNLISTED}`
 }
 
 /** The data directories of removed nodes, in which nothing is erased, and the places that a restore has forgotten. */

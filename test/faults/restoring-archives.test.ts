@@ -227,6 +227,20 @@ describe('a cluster with an archive', () => {
     expect(code, stderr).to.equal(0)
   })
 
+  it('is not reported as intact while the archive lacks one of its segments', async () => {
+    const args = ['restore', folder, '--archive', archive, '--yes']
+    const object = (await objectsOf('orders'))[0]!
+    await rename(object, join(home, 'object'))
+
+    const { code, stdout, stderr } = await runCommand(cluster, args)
+    expect(code, stderr).to.equal(1)
+    expect(stderr).to.contain('The archive lacks 1 segment of orders, beginning with number 0')
+    expect(stdout + stderr).not.to.contain('nothing to do')
+
+    await rename(join(home, 'object'), object)
+    expect((await runCommand(cluster, args)).code).to.equal(0)
+  })
+
   it('takes the segments from the backup that the archive lacks, although later objects are damaged', async () => {
     const [{ id: orders }, { id: trimmed }] = [await open('orders'), await open('trimmed')]
     await cluster.stop()

@@ -258,8 +258,8 @@ function describeTorn ({ run, torn }: Pick<RestorePlan, 'run' | 'torn'>): string
 }
 
 /** Returns the lines that describe the result of a restore. */
-function describeReport ({ run, moment, streams, skipped, backup }: RestoreReport): string[] {
-  if (streams.length === 0 && skipped.length > 0) {
+function describeReport ({ run, moment, streams, skipped, damage, backup }: RestoreReport): string[] {
+  if (streams.length === 0 && skipped.length + damage.length > 0) {
     return ['nothing was restored']
   }
   const restored = streams.filter(({ action }) => action === 'restore' || action === 'return')

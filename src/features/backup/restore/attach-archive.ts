@@ -1,5 +1,6 @@
 /** Lets a restored cluster continue its archive, so that the archived segments don't have to return to the nodes. */
 import { InvalidArgumentError } from '../../../base/errors.js'
+import { formatCount } from '../../../base/format-count.js'
 import { ALL_HEIGHTS, joined } from '../../../chain/heights.js'
 import { hashToId, kindOf, recoveryOf } from '../../../chain/index.js'
 import { partOf } from '../../../cluster/state/catalog-state.js'
@@ -151,6 +152,31 @@ export async function archivedPartOf (
   }
 
   return { below, segments: below - first, missing: joined(missing.filter(({ to }) => to <= heightOf(source, below))) }
+}
+
+/**
+ * Describes the segments that the catalog already lists as archived, but that have no object; undefined if there are
+ * none. A restore can't provide these segments, because no node has to store them.
+ */
+export async function describeLacked (
+  { name, cut, archivedBelow }: RecoveryPlan,
+  source: ArchiveSource
+): Promise<string | undefined> {
+  const { number: last, firstKept } = cut.segment.descriptor
+  const lacked: number[] = []
+  for (let number = firstKept?.number ?? 0; number < Math.min(archivedBelow, last); number++) {
+    if (await source.lacks(number)) {
+      lacked.push(number)
+    }
+  }
+  if (lacked.length === 0) {
+    return undefined
+  }
+  const count = formatCount(lacked.length, 'segment')
+
+  return `The archive lacks ${count} of ${name}, beginning with number ${
+    lacked[0]
+  }. Copy the missing files from a backup into the archive, and check the result: catenary archive status`
 }
 
 function heightOf (source: ArchiveSource, number: number): number {

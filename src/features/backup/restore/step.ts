@@ -9,7 +9,7 @@ import { streams } from '../../../cluster/state/streams.js'
 import { segmentsOf, verifySegment } from '../sources/backed-up-frames.js'
 import { backupSource } from '../sources/backup-source.js'
 import { hasCoordinators } from '../sources/catalog-replay.js'
-import { archivedPartOf, erasedSince, openInArchive } from './attach-archive.js'
+import { archivedPartOf, describeLacked, erasedSince, openInArchive } from './attach-archive.js'
 import { whyCutOff } from './choose-run.js'
 import type { Height, Settings, Signer } from '../../../chain/index.js'
 import type { RecoveryPlan } from '../../../client/admin/recover.js'
@@ -56,6 +56,10 @@ export async function stepOf (restoring: Restoring, target: Target): Promise<Ste
     checkEndsWithRun(plan, runEnd)
   } else if (archive == null && acceptLoss !== true) {
     checkKeepsArchived(plan)
+  }
+  const lacked = archive && await describeLacked(plan, archive.source)
+  if (lacked != null) {
+    restoring.damage.add(lacked)
   }
 
   const repair = plan.needs === 'nothing' ? 'complete' : 'recover'

@@ -180,7 +180,7 @@ export interface RestoreReport extends Omit<RestorePlan, 'streams' | 'later'> {
   readonly streams: readonly RestoredStream[]
   /** the names of the streams that this call has restored, and for which {@link PlannedStream.maySkip} is true */
   readonly maySkip: readonly string[]
-  /** why files of the backup could not be used */
+  /** why files of the backup or of the archive could not be used */
   readonly damage: readonly string[]
   /** the backup that was made after the recoveries: the number of its run, or why none was made */
   readonly backup?: { readonly run: number } | { readonly omitted: string }

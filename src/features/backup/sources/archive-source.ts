@@ -136,6 +136,14 @@ export class ArchiveSource implements RecoverySource {
       (number < this.#verifiedBelow || await this.#valid(number) != null)
   }
 
+  /** Returns true if no object can be that of a segment. It reads no object. */
+  async lacks (number: number): Promise<boolean> {
+    const isKnown = number < this.#seals.length
+    const objects = isKnown ? await this.#objectsOf(number) : await this.#objectsAt(number)
+
+    return objects.length === 0
+  }
+
   /** Returns the blocks of a segment that lack their data, although the catalog has no erasure of them. */
   async notDue (number: number): Promise<HeightRange[]> {
     const opened = ((await this.#objectsOf(number))[0]?.form ?? 0) === 0 ? undefined : await this.#opened(number)

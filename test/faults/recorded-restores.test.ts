@@ -151,6 +151,24 @@ describe('a recorded restore', () => {
     })
   }
 
+  it('does not warn of skipped work if it was killed after it had recorded its recoveries', async () => {
+    await replace(2)
+    const serve = Object.getOwnPropertyDescriptor(Recoverer.prototype, 'serve')!
+    Object.defineProperty(Recoverer.prototype, 'serve', {
+      value: () => Promise.reject(new InvalidArgumentError('cut'))
+    })
+    try {
+      await restore(client, BACKUP)
+    } finally {
+      Object.defineProperty(Recoverer.prototype, 'serve', serve)
+    }
+
+    const report = await restore(client, BACKUP)
+    expect(report.streams.find(({ name }) => name === 'orders')).to.include({ action: 'recover' })
+    expect(report.maySkip).to.deep.equal([])
+    expect(await textsOf('orders')).to.deep.equal(['one', 'two', 'three'])
+  })
+
   it('brings back a purged stream with its group at its run, if it is killed at any step', async () => {
     let step = 1
     for (let isKilled = true; isKilled; step++) {

@@ -3,6 +3,7 @@ import { mayTrimBefore } from '../../../actors/sealed/retention.js'
 import { InvalidArgumentError, InvalidBackupError, StreamUnavailableError } from '../../../base/errors.js'
 import { fromBase64, kindOf, namedBySeal, partitionCountOf, totalsAfter } from '../../../chain/index.js'
 import { partOf } from '../../../cluster/state/catalog-state.js'
+import { members } from '../../../cluster/state/members.js'
 import { partitionCount } from '../../../cluster/state/partitions.js'
 import { recoveries } from '../../../cluster/state/recoveries.js'
 import { streams } from '../../../cluster/state/streams.js'
@@ -69,6 +70,7 @@ export async function stepOf (restoring: Restoring, target: Target): Promise<Ste
     return undefined
   }
   const settings = nextSettings(restoring, plan)
+  const begun: Target = continuesRestore(restoring, plan, runEnd) ? { ...target, task: 'restore' } : target
   const planned: PlannedStream = {
     name,
     stream,
@@ -79,7 +81,7 @@ export async function stepOf (restoring: Restoring, target: Target): Promise<Ste
     trimmedBytes: found == null ? 0 : await trimmedOf(restoring, found, settings),
     archived: archive == null ? 0 : (await archivedPartOf(plan, archive)).segments,
     erased,
-    ...action === 'complete' ? { mayTear: false, maySkip: false } : risksOf(restoring, target, found)
+    ...action === 'complete' ? { mayTear: false, maySkip: false } : risksOf(restoring, begun, found)
   }
   const named = plan.cut.segment.descriptor.recoveryKeys ?? []
   const signer = recoveryKeys.find(({ peerId }) => named.includes(peerId)) ?? recoveryKeys[0]
@@ -160,9 +162,10 @@ function checkKeepsArchived ({ needs, cut, archivedBelow }: RecoveryPlan): void 
   }
 }
 
-async function lacksSegments (restoring: Restoring, { stream, members, cut }: RecoveryPlan): Promise<boolean> {
+async function lacksSegments (restoring: Restoring, plan: RecoveryPlan): Promise<boolean> {
   const { client, recoverer, signal } = restoring
-  if (cut.isLocked && members.every(member => cut.copies.get(member)?.certificate == null)) {
+  const { stream, cut } = plan
+  if (cut.isLocked && plan.members.every(member => cut.copies.get(member)?.certificate == null)) {
     return true
   }
 
@@ -187,6 +190,22 @@ function nextSettings ({ state, options }: Restoring, { name, stream, needs, cut
   const { keyIndex: _, placedKeys: __, compact: ___, indexedHeaders: ____, ...plain } = settings
 
   return { ...plain, partitions }
+}
+
+/**
+ * Returns true if an interrupted restore of the whole cluster has recorded a stream's recovery at the end of its run.
+ * The stream then no longer waits, so it is finished like a repair, but it ends at the same moment as the others.
+ */
+function continuesRestore ({ state }: Restoring, plan: RecoveryPlan, runEnd: Height): boolean {
+  const { restoredAt = 0 } = partOf(state, members)
+  const named = partOf(state, streams).byId.get(plan.stream)
+  if (plan.needs !== 'serving' || named == null || named.height >= restoredAt) {
+    return false
+  }
+  const listed = partOf(state, recoveries).get(plan.stream)?.all ?? []
+  const sinceRestore = listed.filter(({ height }) => height >= restoredAt)
+
+  return sinceRestore.length === 1 && plan.signed.recovery.cut === runEnd
 }
 
 /** Returns what can go wrong because a stream continues from another moment than the other streams. */

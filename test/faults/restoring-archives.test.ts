@@ -241,6 +241,12 @@ describe('a cluster with an archive', () => {
     expect((await runCommand(cluster, args)).code).to.equal(0)
   })
 
+  it('is told that a restore does not check the objects in the archive', async () => {
+    const { stdout, stderr } = await runCommand(cluster, ['restore', folder, '--archive', archive, '--yes'])
+
+    expect(stdout + stderr).to.contain("not checked: whether the archive's objects are intact")
+  })
+
   it('takes the segments from the backup that the archive lacks, although later objects are damaged', async () => {
     const [{ id: orders }, { id: trimmed }] = [await open('orders'), await open('trimmed')]
     await cluster.stop()

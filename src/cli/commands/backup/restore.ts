@@ -22,6 +22,10 @@ import type {
   StreamPart
 } from '../../../features/backup/index.js'
 
+/** A restore doesn't read the archived segments, because that could keep the streams waiting for days. */
+const ARCHIVE_UNCHECKED =
+  "not checked: whether the archive's objects are intact. Keep the backup until each stream has passed: catenary stream verify STREAM"
+
 export const command = defineCommand(
   'restore <directory>',
   "restore this cluster's streams from its backup, with their ids, tokens and times",
@@ -144,7 +148,7 @@ export const command = defineCommand(
             ...stream,
             recovery: recovery == null ? undefined : recoveryJson(recovery)
           }))
-        }, describeReport(report))
+        }, [...describeReport(report), ...archive == null ? [] : [ARCHIVE_UNCHECKED]])
         checkComplete(report)
       }
     }

@@ -172,11 +172,10 @@ export async function describeLacked (
   if (lacked.length === 0) {
     return undefined
   }
-  const count = formatCount(lacked.length, 'segment')
+  const [first] = lacked
+  const lack = `The archive lacks ${formatCount(lacked.length, 'segment')} of ${name}, beginning with number ${first}`
 
-  return `The archive lacks ${count} of ${name}, beginning with number ${
-    lacked[0]
-  }. Copy the missing files from a backup into the archive, and check the result: catenary archive status`
+  return `${lack}. Copy the missing files from a backup into the archive, and check the result: catenary archive status`
 }
 
 function heightOf (source: ArchiveSource, number: number): number {

@@ -86,6 +86,29 @@ describe('a damaged sealed shard', () => {
     await isWhole()
   })
 
+  it("isn't served without its files if it is deleted while its repair ends", async () => {
+    await begin()
+    const node = world.nodes[2]!
+    const { sealedSegments } = node.runtime
+    const segment = world.segment(stream, 0)
+    const putShard = node.storage.putShard.bind(node.storage)
+    let isDeleted = false
+    node.storage.putShard = async record => {
+      if (record.segment === segment && record.state === 'sealed' && !isDeleted) {
+        isDeleted = true
+        await sealedSegments.remove(segment) // That happens if the segment has just been archived.
+      }
+      await putShard(record)
+    }
+    await sealedSegments.quarantine(
+      (await sealedSegments.readRecord(segment))!,
+      new CorruptSegmentError(segment, 'a test', 0)
+    )
+
+    await isWhole()
+    expect(isDeleted).to.equal(true)
+  })
+
   it('is sealed though only the next segment has its certificate', async () => {
     await begin()
     const segment = world.segment(stream, 0)

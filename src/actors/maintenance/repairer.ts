@@ -408,6 +408,12 @@ export class Repairer extends KeyedJob<SegmentId> {
   async #serve (sealed: ShardRecord, store: SegmentStore): Promise<void> {
     const { sealedSegments, storage, events } = this.#options
     await storage.putShard(sealed)
+    if (sealedSegments.record(sealed.segment) == null) {
+      // The copy was deleted meanwhile, for example because its segment is archived. So its files are gone.
+      await store.close()
+      await storage.remove(sealed.segment)
+      return
+    }
     sealedSegments.hold(sealed, store)
     this.#readInVain.reset(sealed.segment)
     events.emit('segment:copied', sealed)

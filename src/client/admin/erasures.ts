@@ -11,7 +11,7 @@ import { blockToErase } from '../validators.js'
 import { ErasureReports, REFERENCE_LENGTH_MAX } from './erasure-reports.js'
 import { ANY_HORIZON } from '../read/stream-reads.js'
 import { formatCount } from '../../base/format-count.js'
-import { uncoveredKeys } from './uncovered-keys.js'
+import { lastTombstones, uncoveredKeys } from './uncovered-keys.js'
 import type { OptionTable } from '../../base/options.js'
 import type {
   Block,
@@ -146,13 +146,33 @@ export class PartitionErasures extends ErasureReports {
    * @internal
    */
   async uncoveredBy (heights: readonly Height[], signal: AbortSignal | undefined): Promise<LatestRecord[]> {
+    const kept = await this.#inHistoryOfTable(heights, signal)
+
+    return await uncoveredKeys(this.#blocks, kept, async () => rangesOfErasures(await this.summary(signal)), signal)
+  }
+
+  /**
+   * Returns the wanted tombstones of a table that would be all that is left of their keys if these blocks were erased.
+   *
+   * @param heights - in ascending order
+   * @internal
+   */
+  async tombstonesLeftBy (
+    heights: readonly Height[],
+    isWanted: (data: Uint8Array) => boolean,
+    signal: AbortSignal
+  ): Promise<Height[]> {
+    return await lastTombstones(this.#blocks, await this.#inHistoryOfTable(heights, signal), isWanted, signal)
+  }
+
+  /** Returns the heights that aren't trimmed; none unless the stream has a key index, and isn't compacted. */
+  async #inHistoryOfTable (heights: readonly Height[], signal: AbortSignal | undefined): Promise<Height[]> {
     const descriptor = await this.#descriptorOfRecords(heights, signal)
     if (descriptor?.settings.keyIndex !== true || descriptor.settings.compact != null) {
       return []
     }
-    const kept = heights.filter(height => height >= startHeightOf(descriptor))
 
-    return await uncoveredKeys(this.#blocks, kept, async () => rangesOfErasures(await this.summary(signal)), signal)
+    return heights.filter(height => height >= startHeightOf(descriptor))
   }
 
   /** @throws {InvalidArgumentError} if the erasure of these blocks would bring an earlier value back @internal */

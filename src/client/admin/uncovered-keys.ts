@@ -39,22 +39,9 @@ export async function uncoveredKeys (
   signal: AbortSignal | undefined
 ): Promise<LatestRecord[]> {
   const options = { horizon: ANY_HORIZON, signal }
-  const keys = new Map<string, ErasedOfKey>()
-  for (const { from, to } of runsOf(heights)) {
-    for await (const { data, height } of stream.stream({ ...options, from, until: to })) {
-      const key = keyOfRecord(data)
-      if (key != null) {
-        const found = keys.get(toHex(key)) ?? { key: Uint8Array.from(key), erased: new Set(), hasTombstone: false }
-        found.erased.add(height)
-        found.hasTombstone ||= isTombstone(data)
-        keys.set(toHex(key), found)
-      }
-    }
-  }
-
   const uncovered: LatestRecord[] = []
   let requested: readonly HeightRange[] | undefined
-  for (const { key, erased, hasTombstone } of keys.values()) {
+  for (const { key, erased, hasTombstone } of await keysAt(stream, heights, options)) {
     let records = await newestFirst(stream, { ...options, key, last: erased.size + 1 })
     let others: readonly HeightRange[] = []
     // Two requests that are harmless alone can erase a key's latest value, and the tombstone before that value.
@@ -69,6 +56,57 @@ export async function uncoveredKeys (
   }
 
   return uncovered
+}
+
+/**
+ * Returns the tombstones that would be the only records of their keys if the records at these heights were erased.
+ *
+ * @param heights - in ascending order
+ * @param isWanted - returns true for the tombstones that may be returned. Any other record keeps its key's tombstones
+ */
+export async function lastTombstones (
+  stream: IndexedStream,
+  heights: readonly Height[],
+  isWanted: (data: Uint8Array) => boolean,
+  signal: AbortSignal
+): Promise<Height[]> {
+  const options = { horizon: ANY_HORIZON, signal }
+  const found: Height[] = []
+  for (const { key, erased } of await keysAt(stream, heights, options)) {
+    let left: Height[] = []
+    for await (const { data, height } of stream.stream({ ...options, key })) {
+      if (isWanted(data)) {
+        left.push(height)
+      } else if (!erased.has(height)) {
+        left = []
+        break
+      }
+    }
+    found.push(...left)
+  }
+
+  return found.sort((a, b) => a - b)
+}
+
+async function keysAt (
+  stream: IndexedStream,
+  heights: readonly Height[],
+  options: StreamOptions
+): Promise<ErasedOfKey[]> {
+  const keys = new Map<string, ErasedOfKey>()
+  for (const { from, to } of runsOf(heights)) {
+    for await (const { data, height } of stream.stream({ ...options, from, until: to })) {
+      const key = keyOfRecord(data)
+      if (key != null) {
+        const found = keys.get(toHex(key)) ?? { key: Uint8Array.from(key), erased: new Set(), hasTombstone: false }
+        found.erased.add(height)
+        found.hasTombstone ||= isTombstone(data)
+        keys.set(toHex(key), found)
+      }
+    }
+  }
+
+  return [...keys.values()]
 }
 
 async function newestFirst (stream: IndexedStream, options: StreamOptions): Promise<KeyRecord[]> {

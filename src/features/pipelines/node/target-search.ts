@@ -3,8 +3,9 @@
  * catalog, and requests their erasure if another node has reported them first. Once none is left, it reports that the
  * partition is searched.
  */
-import { idToHash, rangesWithin, startHeightOf } from '../../../chain/index.js'
+import { authorOf, idToHash, rangesWithin, startHeightOf } from '../../../chain/index.js'
 import { ALL_HEIGHTS, isInAscending, runsOf, without } from '../../../chain/heights.js'
+import { isErasureTombstone } from '../../../chain/records/erasure-tombstone.js'
 import { decodeRuns, encodeRuns } from '../../../chain/run-codec.js'
 import { deleteUncoveredKeys } from '../../../client/admin/key-erasure.js'
 import { hashAt } from '../../../client/read/hash-at.js'
@@ -28,6 +29,8 @@ import type { Copy, CopyIndexOptions, Piece } from './copy-index.js'
 export const COPIES_REFERENCE = 'copies-of-erased-records'
 /** A round lasts at least this long, in ms, so that the erasures of that time share the next round's reports. */
 const ROUND_MS = 3_000
+/** the number of copies in one request, which leaves room for the tombstones of their keys */
+const COPIES_AT_ONCE = FOUND_RUNS_MAX / 2
 
 export type TargetSearchOptions =
   & Pick<Core, 'catalog' | 'catalogStream' | 'client' | 'clock' | 'members' | 'peers' | 'self' | 'shards'>
@@ -236,11 +239,11 @@ export class TargetSearch {
     return copies.filter(({ height }) => !isInAscending(due, height)).map(copy => ({ ...copy, source: piece.source }))
   }
 
-  async #byErasability (
-    copies: readonly FoundCopy[],
+  async #byErasability<Found extends Pick<Copy, 'height'>> (
+    copies: readonly Found[],
     { partition: { context }, newest, signal }: Target
-  ): Promise<Record<'erasable' | 'kept', FoundCopy[]>> {
-    const sorted: Record<'erasable' | 'kept', FoundCopy[]> = { erasable: [], kept: [] }
+  ): Promise<Record<'erasable' | 'kept', Found[]>> {
+    const sorted: Record<'erasable' | 'kept', Found[]> = { erasable: [], kept: [] }
     let known: { readonly segment: DescribedSegment, readonly end: Height } | undefined
     for (const copy of copies) {
       if (known == null || copy.height >= known.end) {
@@ -253,18 +256,24 @@ export class TargetSearch {
   }
 
   /** Requests the erasure of the copies that another node has found too, or else reports them. */
-  async #makeDue (copies: readonly FoundCopy[], { partition, signal }: Target): Promise<WorkOutcome> {
+  async #makeDue (copies: readonly FoundCopy[], target: Target): Promise<WorkOutcome> {
+    const { partition, signal } = target
     const { catalog, catalogStream, members } = this.#options
-    const some = copies.slice(0, FOUND_RUNS_MAX)
-    const all = await partition.erasures.withEarlierRecords(some.map(({ height }) => height), signal)
-    const heights = all.slice(0, FOUND_RUNS_MAX)
+    const some = copies.slice(0, COPIES_AT_ONCE)
+    const records = await partition.erasures.withEarlierRecords(some.map(({ height }) => height), signal)
+    const tombstones = await this.#tombstonesLeftBy(records, target)
+    const heights = [...records, ...tombstones].sort((a, b) => a - b).slice(0, FOUND_RUNS_MAX)
     const searchedBelow = catalog.copyGraph().searchedBelow(this.#stream)
     const isLate = ({ source, sourceHeight: from }: FoundCopy): boolean =>
       catalog.firstErasedIn(source, { from, to: from + 1 }, searchedBelow) == null
     const since = some.some(isLate) ? 0 : searchedBelow
     const { own, others } = this.#reports()
     const confirmed = members.nodes().length === 1 ? heights : longestStart(heights, others)
-    if (confirmed.length === 0) {
+    // Once its key's last copy is erased, no search finds a tombstone. So the two need the same request.
+    const unconfirmed = new Set(heights.slice(confirmed.length))
+    const isSplit = tombstones.some(height => unconfirmed.has(height)) &&
+      (await this.#tombstonesLeftBy(confirmed, target)).some(height => unconfirmed.has(height))
+    if (confirmed.length === 0 || isSplit) {
       const found = encodeRuns(runsOf(heights))
       if (own == null || without(runsOf(heights), decodeRuns(own.found)).length > 0) {
         await this.#report({ found, since: Math.min(since, own?.found.length ? own.since : since) })
@@ -287,6 +296,19 @@ export class TargetSearch {
     })
 
     return 'more'
+  }
+
+  /** Returns the nodes' tombstones that would keep a key whose other records are all erased. */
+  async #tombstonesLeftBy (heights: readonly Height[], target: Target): Promise<Height[]> {
+    const { catalog } = this.#options
+    const isOfNode = (data: Uint8Array): boolean => {
+      const author = isErasureTombstone(data) ? authorOf(data, this.#stream) : undefined
+      return author != null && (catalog.member(author) != null || catalog.removedAt(author) != null)
+    }
+    const left = await target.partition.erasures.tombstonesLeftBy(heights, isOfNode, target.signal)
+    const { erasable } = await this.#byErasability(left.map(height => ({ height })), target)
+
+    return erasable.map(({ height }) => height)
   }
 
   /** Reports that a round is over, with what it couldn't erase or trace. */

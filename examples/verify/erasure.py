@@ -11,7 +11,7 @@ import sys
 from base64 import b64decode
 from datetime import datetime, timedelta, timezone
 
-from verify import PARTITIONS, SETTINGS, InvalidProof, _Chain, _check, _check_stream, _has_majority, _has_signed
+from verify import SETTINGS, InvalidProof, _Chain, _check, _check_stream, _has_majority, _has_signed
 from verify import _id, _Message, _recovery_ids, _sha
 
 EPOCH = datetime(1970, 1, 1, tzinfo=timezone.utc)
@@ -19,13 +19,13 @@ LATEST_SECOND = 253402300799
 STATES = {"done": "done", "kept": "kept", "waiting": "waiting", "action": "your action"}
 MISSING = "its statement is missing. If the node is down, an operator has to start it or remove it"
 NOT_COVERED = "not covered: what consumers, exports, drills and other clusters have stored"
-NOT_CHECKED = "not checked: whether the statements are true, and whether there are other partitions or later erasures"
+NOT_CHECKED = "not checked: whether the statements are true, and whether there are later erasures"
 ERASURE_FIELDS = {"erasure", "reference", "requestedBy", "requestedAt", "heights"}
 HEIGHTS = re.compile(r"(\d+(-\d+)?(, \d+(-\d+)?)*)?", re.ASCII)
 # the number of a field in descriptor.proto
 SETTINGS_NAME = 1
 # the numbers of the fields in catalog.proto
-PEER, PLACES, GROUPS, STREAM, DIGEST, MEMBERS, NAME, REFERENCE = 2, 6, 7, 8, 9, 10, 12, 13
+PEER, PLACES, GROUPS, STREAM, DIGEST, MEMBERS, NAME, REFERENCE, ERASED_PARTITIONS = 2, 6, 7, 8, 9, 10, 12, 13, 14
 KIND, PLACE_NAME, STATE, DETAIL, UNTIL, IS_OWN = 1, 2, 3, 4, 5, 6
 
 
@@ -38,9 +38,10 @@ def verify(text, stream_id, recoveries=()):
         _check(not is_removed, "its stream is removed, so nothing ties the signers to the stream's id")
         chains = [_Chain(each, accepted) for each in file["streams"]]
         partitions = [_statements(each, chain, _id(stream_id)) for each, chain in zip(file["streams"], chains)]
+        _check_has_all(partitions)
         state, lines = _report(partitions)
         _check(lines == file["report"], "its text does not match what the nodes have signed")
-        return state, lines + _unchecked(chains)
+        return state, [*lines, NOT_CHECKED]
     except InvalidProof:
         raise
     except (ValueError, LookupError, TypeError, AttributeError, OverflowError, RecursionError) as error:
@@ -53,11 +54,12 @@ def _without_repeats(pairs):
     return dict(pairs)
 
 
-def _unchecked(chains):
-    count = max(_Message(chain.last.descriptor.one(SETTINGS)).one(PARTITIONS, 1) for chain in chains)
-    lacking = count - len({chain.stream for chain in chains})
-    line = f"not checked: {lacking} of the stream's {count} partitions, which may have unfinished erasures"
-    return [line, NOT_CHECKED] if lacking > 0 else [NOT_CHECKED]
+def _check_has_all(partitions):
+    """Rejects a file without one of the partitions that have such erasures, which may be unfinished there."""
+    stated = max(each.one(ERASED_PARTITIONS, 0) for partition in partitions for each in partition)
+    erased = [partition for partition in partitions if all(each.one(ERASED_PARTITIONS) for each in partition)]
+    lacking = stated - len({partition[0].one(STREAM) for partition in erased})
+    _check(lacking <= 0, f"it lacks {lacking} of the partitions that have such erasures")
 
 
 def _statements(fields, chain, expected):

@@ -38,8 +38,8 @@ describe('the verifiers of a file of statements', () => {
     return stream
   }
 
-  async function statementOf ({ name }: Stream): Promise<string> {
-    await runCommand(cluster, ['stream', 'erasures', name, '--statement', 'written.json'])
+  async function statementOf ({ name }: Stream, ...options: string[]): Promise<string> {
+    await runCommand(cluster, ['stream', 'erasures', name, '--statement', 'written.json', ...options])
 
     return await readFile(join(cluster.dir, 'written.json'), 'utf8')
   }
@@ -79,26 +79,37 @@ describe('the verifiers of a file of statements', () => {
     }
   })
 
-  it('name the partitions that a file lacks, whose erasures may be unfinished', async () => {
+  it('reject a file without a partition whose erasure is unfinished, whatever takes its place', async () => {
     const stream = await erased('parted', 'T-9', 3)
     await stream.partitions[1]!.erase([0], { reference: 'T-9' })
     const file = await statementOf(stream)
     const [finished] = await readErasureFile(Buffer.from(file), verifySignature)
+    const { erasures } = stream.partitions[2]!
+    const empty = await erasures.evidence(await erasures.report())
 
     await expectAnswers(stream, file, 1, 'erasures of parted: in progress')
-    await expectAnswers(
-      stream,
-      toText(encodeErasureFile([finished!])),
-      0,
-      "not checked: 2 of the stream's 3 partitions"
-    )
+    for (const evidence of [[finished!], [finished!, finished!], [finished!, empty]]) {
+      await expectAnswers(stream, toText(encodeErasureFile(evidence)), 1, 'it lacks 1 of the partitions')
+    }
   })
 
-  it("say that they haven't checked added partitions, whose seals the file's author can leave out", async () => {
+  it('count an added partition, and only those with the reference', async () => {
     const stream = await erased('grown', 'T-9')
-    const file = await statementOf(stream)
     await stream.alter({ partitions: 2 })
+    const added = (await client.openStream('grown')).partitions[1]!
+    await added.erase([(await added.append({ value: 'bob' })).height], { reference: 'T-10' })
+    const [finished] = await readErasureFile(Buffer.from(await statementOf(stream)), verifySignature)
 
-    await expectAnswers(stream, file, 0, 'whether there are other partitions or later erasures')
+    await expectAnswers(stream, toText(encodeErasureFile([finished!])), 1, 'it lacks 1 of the partitions')
+    await expectAnswers(stream, await statementOf(stream, '--reference', 'T-9'), 0, 'erasure T-9 of grown: done')
+  })
+
+  it('get no file for one partition if another has erasures too', async () => {
+    const stream = await erased('single', 'T-9', 2)
+    await stream.partitions[1]!.erase([0])
+    const { code, stderr } = await runCommand(cluster, ['stream', 'erasures', 'single/0', '--statement', 'one.json'])
+
+    expect(code).to.equal(1)
+    expect(stderr).to.contain('no statement was written, because other partitions have such erasures too')
   })
 })

@@ -4,6 +4,7 @@
  * each stream's id.
  */
 import { InvalidProofError } from '../../base/errors.js'
+import { groupBy } from '../../base/group-by.js'
 import { bytesEqual, fromText, toBase64, toText } from '../bytes.js'
 import { majority } from '../seals/descriptor.js'
 import { reportLines, reportOf } from './erasure-report.js'
@@ -14,7 +15,6 @@ import { confirmStream, verifySeals } from './proof.js'
 import { firstSegment } from '../seals/seal-chain.js'
 import { trusting } from '../seals/certificate.js'
 import { acceptedRecoveries } from '../seals/recovery.js'
-import { partitionCountOf } from '../seals/settings.js'
 import type { VerifySignature } from '../seals/certificate.js'
 import type { JoinedReport } from './erasure-report.js'
 import type { ErasureStatement, StatedErasure } from './erasure-statement.js'
@@ -53,11 +53,6 @@ export interface ProvenErasures {
   readonly name: string
   /** false if the signers don't include a majority of its newest segment's copies: then they could be anyone */
   readonly isSignedByMajority: boolean
-  /**
-   * The whole stream has at least this many partitions. The evidence says nothing about the erasures of the other
-   * partitions, and a file may lack them.
-   */
-  readonly partitions: number
   readonly erasures: readonly StatedErasure[]
   /** true if the statements also cover earlier erasures, which the file doesn't list */
   readonly hasEarlier: boolean
@@ -66,7 +61,7 @@ export interface ProvenErasures {
   readonly report: JoinedReport
 }
 
-/** Encodes the evidence for one or more streams as a file. */
+/** Encodes evidence as a file. It must include each of a stream's partitions that has such erasures. */
 export function encodeErasureFile (streams: readonly ErasureEvidence[]): Uint8Array {
   return fromText(`${JSON.stringify(fileOf(streams), null, 2)}\n`)
 }
@@ -89,12 +84,37 @@ export async function verifyErasureFile (
   options: VerifyProofOptions = {}
 ): Promise<ProvenErasures[]> {
   checkProofOptions('verifyErasureFile', options)
+  const streams = await readErasureFile(bytes, verify)
+  const lacking = lackingPartitions(streams)
+  if (lacking > 0) {
+    throw new InvalidProofError(`it lacks ${lacking} of the partitions that have such erasures`)
+  }
 
   return await Promise.all(
-    (await readErasureFile(bytes, verify)).map(async evidence =>
-      await verifyErasures(evidence, trusting(verify, options.trustKeys), options)
-    )
+    streams.map(async evidence => await verifyErasures(evidence, trusting(verify, options.trustKeys), options))
   )
+}
+
+/** Returns the number of partitions that have erasures by the nodes' statements, and that this evidence lacks. */
+export function lackingPartitions (streams: readonly ErasureEvidence[]): number {
+  let lacking = 0
+  for (const partitions of groupBy(streams, wholeStreamOf).values()) {
+    const stated = partitions.flatMap(({ statements }) => statements)
+      .reduce((most, { erasedPartitions }) => Math.max(most, erasedPartitions), 0)
+    // A partition without such erasures can't stand in for one that has them.
+    const erased = partitions.filter(({ statements }) => statements.every(one => one.erasedPartitions > 0))
+    const present = new Set(erased.map(evidence => identityOf(evidence).stream))
+    lacking += Math.max(0, stated - present.size)
+  }
+
+  return lacking
+}
+
+/** Returns the id of the stream that a partition belongs to. For a removed stream, it returns the name. */
+function wholeStreamOf (evidence: ErasureEvidence): string {
+  const { stream, name } = identityOf(evidence)
+
+  return evidence.genesisBytes.length === 0 ? name : decodeGenesis(evidence.genesisBytes).partitionOf ?? stream
 }
 
 /**
@@ -144,10 +164,10 @@ async function verifyErasures (
   const listed = { erasures, hasEarlier: earlierDigest != null }
   const stated = { ...identityOf({ genesisBytes, statements }), ...listed, statements, report: reportOf(statements) }
   if (genesisBytes.length === 0) {
-    return { ...stated, isStreamConfirmed: stated.stream === expected, isSignedByMajority: false, partitions: 1 }
+    return { ...stated, isStreamConfirmed: stated.stream === expected, isSignedByMajority: false }
   }
   const first = firstSegment(genesisBytes)
-  const { shards, settings } = (await verifySeals(first, seals, verify)).descriptor
+  const { shards } = (await verifySeals(first, seals, verify)).descriptor
   const isStreamConfirmed = expected != null &&
     [first.stream, decodeGenesis(genesisBytes).partitionOf].includes(expected)
   const linking = isStreamConfirmed ? await confirmStream(expected, { genesisBytes, seals, link }, verify) : []
@@ -155,7 +175,7 @@ async function verifyErasures (
   const signers = new Set(statements.map(({ peerId }) => peerId))
   const isSignedByMajority = shards.filter(({ peerId }) => signers.has(peerId)).length >= majority(shards.length)
 
-  return { ...stated, isStreamConfirmed, isSignedByMajority, partitions: partitionCountOf(settings) }
+  return { ...stated, isStreamConfirmed, isSignedByMajority }
 }
 
 /** Returns the id and the name of a partition. Those of a removed one are only the nodes' word. */

@@ -5,6 +5,7 @@ import { BusyError } from '../../base/errors.js'
 import { systemClock } from '../../base/clock.js'
 import { retry } from '../../base/retry.js'
 import { describePlace, encodeErasureFile, reportLines, toBase64, toHex } from '../../chain/index.js'
+import { lackingPartitions } from '../../chain/proofs/erasure-file.js'
 import { joinedReport } from '../../client/admin/erasure-reports.js'
 import { erasureStateOf } from '../../client/admin/erasure-state.js'
 import { textOption } from '../syntax/arguments.js'
@@ -71,7 +72,14 @@ export const erasuresCommand = defineCommand(
         if (report == null) {
           throw new Error(`no statement was written, because ${name} has no erasure`)
         }
-        await writeFile(resolve(cwd, statement), encodeErasureFile(reported.map(({ evidence }) => evidence!)))
+        const evidence = reported.map(({ evidence }) => evidence!)
+        if (lackingPartitions(evidence) > 0) {
+          throw new Error(
+            'no statement was written, because other partitions have such erasures too, or have just got one. ' +
+              'Repeat the command with the name of the whole stream'
+          )
+        }
+        await writeFile(resolve(cwd, statement), encodeErasureFile(evidence))
         output.note(`wrote ${statement}. To check it: catenary verify-proof ${statement}`)
       }
       if (wait && report != null) {

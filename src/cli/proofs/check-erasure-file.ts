@@ -37,13 +37,10 @@ export async function checkErasureFile (
   const others = all.length === streams.length
     ? []
     : [`not checked: ${formatCount(all.length - streams.length, 'other stream')} of the file. Pass each id in turn`]
-  const partitions = Math.max(...streams.map(({ partitions }) => partitions))
-  const lacking = Math.max(0, partitions - new Set(streams.map(({ stream }) => stream)).size)
 
   await output.result(
     {
       isStreamConfirmed,
-      uncheckedPartitions: lacking,
       state: report.state,
       places: report.places,
       streams: streams.map(({ report: _, ...proven }) => ({
@@ -57,10 +54,7 @@ export async function checkErasureFile (
       ...others,
       ...streams.flatMap(linesOf),
       ...reportLines(report),
-      ...lacking > 0
-        ? [`not checked: ${lacking} of the stream's ${partitions} partitions, which may have unfinished erasures`]
-        : [],
-      'not checked: whether the statements are true, and whether there are other partitions or later erasures'
+      'not checked: whether the statements are true, and whether there are later erasures'
     ].join('\n')
   )
   exitUnlessDone(report)

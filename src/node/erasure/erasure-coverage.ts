@@ -29,6 +29,13 @@ interface FollowUp {
   readonly original: CoveredRequest
 }
 
+/** Returns a partition's erasures that aren't canceled. With a reference, it only returns those that have it. */
+export function reportedErasures (catalog: CatalogActor, stream: StreamId, reference?: string): Erasure[] {
+  const active = catalog.erasuresOf(stream).filter(({ canceled }) => canceled == null)
+
+  return reference == null ? active : active.filter(erasure => erasure.reference === reference)
+}
+
 export class ErasureCoverage {
   /** the partition, and then those that have copies of it, the nearest first */
   readonly streams: readonly StreamId[]
@@ -48,7 +55,7 @@ export class ErasureCoverage {
     this.#root = root
     this.#covered = new Set([root, ...catalog.copyGraph().after([root])])
     this.streams = [...this.#covered]
-    this.erasures = this.#requestsOf(root).filter(erasure => reference == null || erasure.reference === reference)
+    this.erasures = reportedErasures(catalog, root, reference)
   }
 
   /** Returns those entries that concern any of the erasures. */
@@ -207,8 +214,7 @@ export class ErasureCoverage {
   }
 
   #requestsOf (stream: StreamId): readonly Erasure[] {
-    const requests = this.#requests.get(stream) ??
-      this.#catalog.erasuresOf(stream).filter(({ canceled }) => canceled == null)
+    const requests = this.#requests.get(stream) ?? reportedErasures(this.#catalog, stream)
     this.#requests.set(stream, requests)
 
     return requests

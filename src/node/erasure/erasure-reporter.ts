@@ -5,7 +5,7 @@ import { groupBy } from '../../base/group-by.js'
 import { digestOfErasures, groupOfStream, groupStreamName, kindOf, wholeNameOf } from '../../chain/index.js'
 import { LEFT_MAX } from '../../chain/pb/options.pb.js'
 import { Backups, FormerNodes, Requests, Targets } from './catalog-places.js'
-import { ErasureCoverage } from './erasure-coverage.js'
+import { ErasureCoverage, reportedErasures } from './erasure-coverage.js'
 import { MergedRequests } from './merged-requests.js'
 import { dueErasureAt } from '../services/erasures.js'
 import type { Erasure } from '../../cluster/state/erasures.js'
@@ -52,6 +52,7 @@ export class ErasureReporter {
     const coverage = this.coverageOf(stream, reference)
     const due = coverage.erasures.filter(erasure => erasure.due != null)
     const erasuresDigest = this.#digestOf(stream, reference == null ? undefined : due)
+    const erasedPartitions = coverage.erasures.length === 0 ? 0 : 1 + this.#otherErasedPartitions(stream, reference)
     // The catalog is asked first. A copy that it counts as found is then certain to be among this node's own work.
     const shared = this.inCatalog(coverage)
     const own = new Set(coverage.erasures.length === 0 ? [] : await eraser.entries(coverage.streams))
@@ -68,7 +69,8 @@ export class ErasureReporter {
       places: limited(places),
       groups: this.#groupsOf(stream),
       members: members.cells().map(({ peerId }) => ({ peerId, name: catalog.member(peerId)?.name ?? peerId })),
-      erasuresDigest
+      erasuresDigest,
+      erasedPartitions
     }
   }
 
@@ -80,6 +82,12 @@ export class ErasureReporter {
   /** Returns the entries of the places for which the catalog answers. */
   inCatalog ({ streams }: ErasureCoverage): PlaceEntry[] {
     return this.#places.flatMap(place => place.entries(streams))
+  }
+
+  #otherErasedPartitions (stream: StreamId, reference: string | undefined): number {
+    const others = this.#options.catalog.partitionsOf(stream).filter(other => other.stream !== stream)
+
+    return others.filter(other => reportedErasures(this.#options.catalog, other.stream, reference).length > 0).length
   }
 
   /** @param some - the due erasures to cover @default all, whose hash the catalog's state has */

@@ -242,7 +242,8 @@ describe('an archive without a cluster', () => {
       name: 'orders',
       places: [],
       groups: [],
-      members: []
+      members: [],
+      erasedPartitions: 1
     }
     const bytes = await signErasureStatement(
       { ...fields, erasuresDigest: digestOfErasures(erasuresTo(signedTo)) },

@@ -241,10 +241,21 @@ describe('a cluster with an archive', () => {
     expect((await runCommand(cluster, args)).code).to.equal(0)
   })
 
-  it('is told that a restore does not check the objects in the archive', async () => {
-    const { stdout, stderr } = await runCommand(cluster, ['restore', folder, '--archive', archive, '--yes'])
+  it('is not reported as intact while an object is damaged, unless the check is skipped', async () => {
+    const args = ['restore', folder, '--archive', archive, '--yes']
+    const object = (await objectsOf('orders'))[0]!
+    await copyFile(object, join(home, 'object'))
+    await flipBit(object)
 
+    const checked = await runCommand(cluster, args)
+    expect(checked.code, checked.stderr).to.equal(1)
+    expect(checked.stderr).to.contain('The archive has 1 damaged segment of orders, beginning with number 0')
+    const { code, stdout, stderr } = await runCommand(cluster, [...args, '--no-check-archive'])
+    expect(code, stderr).to.equal(0)
     expect(stdout + stderr).to.contain("not checked: whether the archive's objects are intact")
+
+    await rename(join(home, 'object'), object)
+    expect((await runCommand(cluster, args)).code).to.equal(0)
   })
 
   it('takes the segments from the backup that the archive lacks, although later objects are damaged', async () => {

@@ -22,7 +22,6 @@ import type {
   StreamPart
 } from '../../../features/backup/index.js'
 
-/** A restore doesn't read the archived segments, because that could keep the streams waiting for days. */
 const ARCHIVE_UNCHECKED =
   "not checked: whether the archive's objects are intact. Keep the backup until each stream has passed: catenary stream verify STREAM"
 
@@ -49,6 +48,11 @@ export const command = defineCommand(
             "the cluster's archive, which it takes over: its segments stay there"
           )
         )
+        .option('check-archive', {
+          type: 'boolean',
+          default: true,
+          describe: 'once the streams accept writes, read the segments that stay in the archive, to find damaged ones'
+        })
         .option('take-over', {
           type: 'boolean',
           default: false,
@@ -88,6 +92,7 @@ export const command = defineCommand(
         run,
         stream: streams,
         archive,
+        checkArchive,
         takeOver,
         acceptErased,
         acceptLoss,
@@ -114,6 +119,7 @@ export const command = defineCommand(
             run,
             streams,
             archive: archive == null ? undefined : resolveLocation(terminal.cwd, archive),
+            checkArchive,
             takeOver,
             acceptErased,
             acceptLoss,
@@ -130,6 +136,12 @@ export const command = defineCommand(
               if (!yes && !await isConfirmed('Restore them?', terminal)) {
                 throw new Error(`nothing ${isFirst ? '' : 'more '}was restored: it was not confirmed`)
               }
+            },
+            onArchiveCheck: segments => {
+              progress.stop()
+              output.note(
+                `checking ${formatCount(segments, 'segment')} in the archive. The streams don't wait for that`
+              )
             },
             onProgress: ({ streams, of, bytes }) => {
               progress.update(streams, of, { read: formatSize(bytes) })
@@ -148,7 +160,7 @@ export const command = defineCommand(
             ...stream,
             recovery: recovery == null ? undefined : recoveryJson(recovery)
           }))
-        }, [...describeReport(report), ...archive == null ? [] : [ARCHIVE_UNCHECKED]])
+        }, [...describeReport(report), ...archive == null || checkArchive ? [] : [ARCHIVE_UNCHECKED]])
         checkComplete(report)
       }
     }

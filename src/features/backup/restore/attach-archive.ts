@@ -1,6 +1,7 @@
 /** Lets a restored cluster continue its archive, so that the archived segments don't have to return to the nodes. */
 import { InvalidArgumentError } from '../../../base/errors.js'
 import { formatCount } from '../../../base/format-count.js'
+import { inParallel } from '../../../base/in-parallel.js'
 import { ALL_HEIGHTS, joined } from '../../../chain/heights.js'
 import { hashToId, kindOf, recoveryOf } from '../../../chain/index.js'
 import { partOf } from '../../../cluster/state/catalog-state.js'
@@ -17,6 +18,9 @@ import type { CoreClient } from '../../../client/core-client.js'
 import type { Found } from './runs.js'
 import type { Target } from './targets.js'
 import type { Restoring } from './types.js'
+
+/** number of archived segments that are verified concurrently */
+const CHECKED_AT_ONCE = 4
 
 /** What the archive has of a stream. */
 export interface ArchiveStep {
@@ -176,6 +180,28 @@ export async function describeLacked (
   const lack = `The archive lacks ${formatCount(lacked.length, 'segment')} of ${name}, beginning with number ${first}`
 
   return `${lack}. Copy the missing files from a backup into the archive, and check the result: catenary archive status`
+}
+
+/**
+ * Reads the segments that only the archive has, and reports the damaged ones. The backup may have their only intact
+ * copy, so a restore mustn't succeed without this. It comes last, because a large archive can take days.
+ */
+export async function checkArchived ({ archived, damage, options }: Restoring): Promise<void> {
+  const segments = [...archived.values()].reduce((sum, { from, below }) => sum + below - from, 0)
+  if (segments > 0) {
+    options.onArchiveCheck?.(segments)
+  }
+  for (const { name, source, from, below } of archived.values()) {
+    const numbers = Array.from({ length: below - from }, (_, index) => from + index)
+    const areDamaged = await inParallel(numbers, CHECKED_AT_ONCE, async number => await source.isDamaged(number))
+    const damaged = numbers.filter((_, index) => areDamaged[index])
+    if (damaged.length > 0) {
+      damage.add(
+        `The archive has ${formatCount(damaged.length, 'damaged segment')} of ${name}, beginning with number ` +
+          `${damaged[0]}. Keep the backup, copy the files of these segments into the archive, and restore again`
+      )
+    }
+  }
 }
 
 function heightOf (source: ArchiveSource, number: number): number {

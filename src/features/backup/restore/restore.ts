@@ -15,7 +15,7 @@ import { members } from '../../../cluster/state/members.js'
 import { restores } from '../../../cluster/state/restores.js'
 import { clusterWithRights } from '../copy/check-rights.js'
 import { Pace } from '../copy/pace.js'
-import { checkNotDrill, takeOver } from './attach-archive.js'
+import { checkArchived, checkNotDrill, takeOver } from './attach-archive.js'
 import { whyRunIsCutOff } from './choose-run.js'
 import { planRestore, tryEach } from './plan.js'
 import { completeStream, recoverStage } from './recover.js'
@@ -47,6 +47,8 @@ const RESTORE_OPTIONS = new Options(
     run: whole(1).notUndefined('let the restore choose the run'),
     streams: listOf(text(STREAM_NAME_BYTES_MAX)).notUndefined('restore all streams'),
     archive: text(LOCATION_LENGTH_MAX),
+    checkArchive: flag.or(true),
+    onArchiveCheck: callback<(segments: number) => void>(),
     takeOver: flag,
     acceptErased: flag,
     acceptLoss: flag,
@@ -125,11 +127,16 @@ export async function restore (
       onProgress?.({ ...progress })
       await pace.passed(bytes, signal)
     },
-    damage: new Set()
+    damage: new Set(),
+    archived: new Map()
   }
   const report = await carryOut(restoring, targets, progress)
+  const backup = await backUpAgain(restoring, report, directory)
+  if (options.checkArchive) {
+    await checkArchived(restoring)
+  }
 
-  return { ...report, ...onlyGiven({ backup: await backUpAgain(restoring, report, directory) }) }
+  return { ...report, damage: [...restoring.damage], ...onlyGiven({ backup }) }
 }
 
 function runWithoutStreams (run: number, state: CatalogState, directory: string): InvalidArgumentError {

@@ -63,6 +63,12 @@ export async function stepOf (restoring: Restoring, target: Target): Promise<Ste
     restoring.damage.add(lacked)
   }
 
+  const archived = archive && await archivedPartOf(plan, archive)
+  if (archive != null && archived != null) {
+    const { below, segments } = archived
+    restoring.archived.set(stream, { name, source: archive.source, from: below - segments, below })
+  }
+
   const repair = plan.needs === 'nothing' ? 'complete' : 'recover'
   const action = task === 'repair' ? repair : task
   const erased = archive == null ? [] : await erasedSince(plan, archive.source)
@@ -79,7 +85,7 @@ export async function stepOf (restoring: Restoring, target: Target): Promise<Ste
     run: (found ?? cutOff)?.manifest.run,
     cut: plan.cut.height,
     trimmedBytes: found == null ? 0 : await trimmedOf(restoring, found, settings),
-    archived: archive == null ? 0 : (await archivedPartOf(plan, archive)).segments,
+    archived: archived?.segments ?? 0,
     erased,
     ...action === 'complete' ? { mayTear: false, maySkip: false } : risksOf(restoring, begun, found)
   }

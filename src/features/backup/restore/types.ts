@@ -1,3 +1,4 @@
+import type { ArchiveSource } from '../sources/archive-source.js'
 import type { ObjectStore } from '../../archive/store/object-store.js'
 import type { Height, HeightRange, Recovery, Settings, Signer, StreamId } from '../../../chain/index.js'
 import type { Recoverer } from '../../../client/admin/recover.js'
@@ -28,6 +29,14 @@ export interface RestoreOptions {
    * @default none
    */
   readonly archive?: string | undefined
+  /**
+   * Once the streams accept writes, read the segments that stay in the archive, and report the damaged ones.
+   *
+   * @default true
+   */
+  readonly checkArchive?: boolean | undefined
+  /** Is called with the number of these segments, before they are read. The restore is otherwise finished by then. */
+  readonly onArchiveCheck?: ((segments: number) => void) | undefined
   /**
    * Takes the archive over although the client has `trustKeys`, which suggests that the restore is only a test (a
    * drill). The original cluster must be gone, or the archive must be a copy.
@@ -203,4 +212,14 @@ export interface Restoring {
   readonly onRead: (bytes: number) => Promise<void>
   /** collects the reasons why files could not be used */
   readonly damage: Set<string>
+  /** collects the segments that stay in the archive */
+  readonly archived: Map<StreamId, ArchivedRange>
+}
+
+/** The segments of a partition with the numbers `[from, below)`. */
+interface ArchivedRange {
+  readonly name: string
+  readonly source: Pick<ArchiveSource, 'isDamaged'>
+  readonly from: number
+  readonly below: number
 }

@@ -136,6 +136,18 @@ export class ArchiveSource implements RecoverySource {
       (number < this.#verifiedBelow || await this.#valid(number) != null)
   }
 
+  /** Returns true if a segment has objects, but none that is valid in every byte. It reads them. */
+  async isDamaged (number: number): Promise<boolean> {
+    if (await this.#greatest(number, true) != null) {
+      return false
+    }
+    // The nodes may have replaced or deleted the object since the listing, for an erasure or a trim.
+    const { store, signal } = this.#options
+    this.#objects?.set(number, (await listSegment(store, this.#first.stream, number, { signal })).objects)
+
+    return (await this.#objectsOf(number)).length > 0 && await this.#greatest(number, true) == null
+  }
+
   /** Returns true if no object can be that of a segment. It reads no object. */
   async lacks (number: number): Promise<boolean> {
     const isKnown = number < this.#seals.length

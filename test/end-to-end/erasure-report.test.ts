@@ -753,7 +753,7 @@ describe('the report of an erasure', function () {
       }
       expect((await linesOf()).filter(line => !line.startsWith(' done'))).to.deep.equal([
         'erasures of orders: your action',
-        " your action the former nodes and backups that are newer than the restored backup: the cluster can't list them, nor an archive that it hasn't taken over. An operator has to wipe or delete any, and run catenary node forget unlisted"
+        " your action the former nodes, backups and archives that are newer than the restored backup: the cluster can't list them. An operator has to wipe or delete any, and run catenary node forget unlisted"
       ])
       expect(await filesWith(newer, SECRET)).to.have.length(2)
       const later = await create('later')

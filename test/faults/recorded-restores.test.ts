@@ -1,6 +1,6 @@
 /** A restore brings back the run that the catalog has recorded, whatever interrupts it, and however it is repeated. */
 import { expect } from 'chai'
-import { InvalidArgumentError, InvalidBackupError } from '../../src/base/errors.js'
+import { InvalidArgumentError, InvalidBackupError, NotAllowedError } from '../../src/base/errors.js'
 import { Recoverer } from '../../src/client/admin/recover.js'
 import { decodeManifest, encodeManifest } from '../../src/features/backup/folder/manifest.js'
 import { backup, listBackupRuns, restore } from '../../src/features/backup/index.js'
@@ -315,6 +315,59 @@ describe('a recorded restore', () => {
     const [line] = /catenary read .*/.exec(stderr)!
     expect([await runPipeline(line), await runPipeline(line)]).to.deep.equal([0, 0])
     expect(await textsOf('orders')).to.deep.equal(['one', 'two', 'three', 'new', 'newer', 'newest', 'four', 'five'])
+  })
+
+  /** Erases a record of the restored cluster, settles all places but the archive, and returns what is left to do. */
+  async function actionsOfErasure (former: readonly string[]): Promise<string[]> {
+    const stream = await client.openStream('closed')
+    if ((await stream.erasures.list()).length === 0) {
+      await stream.erase([0], { delayMs: 0 })
+      for (const peerId of [...former, 'unlisted']) {
+        await client.cluster.forget(peerId)
+      }
+      await backup(client, BACKUP)
+    }
+    await stream.erasures.gone().catch((err: unknown) => expect(err).to.be.instanceOf(InvalidArgumentError))
+    const { places } = await stream.erasures.report()
+
+    return places.filter(({ state }) => state !== 'done').map(({ name, detail }) => `${name}: ${detail}`)
+  }
+
+  for (const remedy of ['forget', 'enable --take-over']) {
+    it(`keeps an erasure open for the former archive, until: archive ${remedy}`, async () => {
+      const former = cluster.file.nodes.map(({ peerId }) => peerId)
+      await replace()
+      await restore(client, BACKUP)
+      const [line, ...others] = await actionsOfErasure(former)
+      expect(line).to.match(/^the former archive: no erasure reaches it/)
+      expect(others).to.deep.equal([])
+      expect(await failureOf((await cluster.connect()).cluster.archive.forget())).to.be.instanceOf(NotAllowedError)
+
+      expect((await runCommand(cluster, ['archive', ...remedy.split(' ')])).code).to.equal(0)
+      expect(await actionsOfErasure(former)).to.deep.equal([])
+      expect(await failureOf(client.cluster.archive.forget())).to.be.instanceOf(InvalidArgumentError)
+    })
+  }
+
+  it('keeps an erasure open until the archive has lost the streams that are newer than the backup', async () => {
+    const newer = await client.createStream('newer', { content: 'records', partitions: 2 })
+    await newer.partitions[1]!.append({ value: 'a copy of one' })
+    await client.cluster.archive.flush()
+    const former = cluster.file.nodes.map(({ peerId }) => peerId)
+    await replace()
+    await restore(client, BACKUP, WITH_ARCHIVE)
+    const keys = (): string[] => [...cluster.world.bucket.memory.objects.keys()]
+    const kept = keys().filter(key => key.startsWith('streams/') && !key.includes(newer.partitions[1]!.id))
+    expect(await actionsOfErasure(former)).to.deep.equal([
+      'the archive: it has a stream that is newer than the restored backup, and may have copies. ' +
+      `An operator has to run catenary archive discard ${newer.id}`
+    ])
+
+    expect((await runCommand(cluster, ['archive', 'discard', newer.id])).code).to.equal(0)
+    expect(await actionsOfErasure(former)).to.deep.equal([])
+    expect(keys().filter(key => key.includes(newer.partitions[1]!.id))).to.deep.equal([])
+    const { id } = await client.openStream('orders')
+    expect(keys()).to.include.members(kept.filter(key => key.includes(id)))
   })
 
   it('prints such a command for a run that ends with a recovery', async () => {

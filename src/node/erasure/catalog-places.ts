@@ -220,10 +220,17 @@ function describeLeft ({ lockedUntil }: LeftInBackup): Pick<PlaceEntry, 'state' 
 
 const UNLISTED_PLACES: PlaceEntry = {
   kind: 'node',
-  name: 'the former nodes and backups that are newer than the restored backup',
+  name: 'the former nodes, backups and archives that are newer than the restored backup',
   state: 'action',
-  detail: "the cluster can't list them, nor an archive that it hasn't taken over. An operator has to wipe or delete " +
-    `any, and run catenary node forget ${UNLISTED}`
+  detail: `the cluster can't list them. An operator has to wipe or delete any, and run catenary node forget ${UNLISTED}`
+}
+
+const FORMER_ARCHIVE: PlaceEntry = {
+  kind: 'archive',
+  name: 'the former archive',
+  state: 'action',
+  detail: 'no erasure reaches it. An operator has to run catenary archive enable --take-over, or delete it with all ' +
+    'versions and run catenary archive forget'
 }
 
 /** The data directories of removed nodes, in which nothing is erased, and the places that a restore has forgotten. */
@@ -250,7 +257,14 @@ export class FormerNodes implements DataPlace {
 
       return { kind: 'node', name: `the former node ${name}`, state: 'action', detail }
     })
+    if (restoredAt <= createdAt) {
+      return listed
+    }
 
-    return mayHaveUnlisted(part) && restoredAt > createdAt ? [...listed, UNLISTED_PLACES] : listed
+    return [
+      ...listed,
+      ...catalog.archive.formerArchives > 0 ? [FORMER_ARCHIVE] : [],
+      ...mayHaveUnlisted(part) ? [UNLISTED_PLACES] : []
+    ]
   }
 }

@@ -4,6 +4,7 @@ import { isConfirmed } from '../../output/confirm.js'
 import { formatCount, formatDuration } from '../../syntax/sizes.js'
 import { makeTable } from '../../output/table.js'
 import { onlyGiven } from '../../../base/undefined-options.js'
+import { isHashId } from '../../../chain/index.js'
 import type { ArchiveStatus } from '../../../api/surface.js'
 import type { Output } from '../../output/terminal.js'
 
@@ -95,7 +96,8 @@ export const command = defineCommand('archive', 'move sealed segments to an obje
           }),
       run: ({ stream: name, yes }) => async ({ client, terminal, output }) => {
         const signal = terminal.interrupt
-        const { id } = await client.openStream(name, { signal })
+        // A stream that a restore has lost can't be opened.
+        const id = isHashId(name) ? name : (await client.openStream(name, { signal })).id
         const found = await client.cluster.archive.discard(id, { dryRun: true, signal })
         noteAll(found.map(key => `cut off: ${key}`), output)
         if (found.length > 0 && !yes && !await isConfirmed('They may be the last copy. Delete them?', terminal)) {
@@ -103,6 +105,13 @@ export const command = defineCommand('archive', 'move sealed segments to an obje
         }
         const deleted = await client.cluster.archive.discard(id, { signal })
         await output.summary({ stream: id, deleted }, [`deleted ${formatCount(deleted.length, 'object')} of ${name}`])
+      }
+    }),
+    defineCommand('forget', 'confirm that the archive from before a restore is deleted, with all versions', {
+      example: '',
+      run: () => async ({ client, terminal, output }) => {
+        await client.cluster.archive.forget({ signal: terminal.interrupt })
+        await output.summary({ isForgotten: true }, ['erasures no longer wait for the former archive'])
       }
     }),
     defineCommand('disable', 'stop uploads and deletions; archived segments are still read from the archive', {

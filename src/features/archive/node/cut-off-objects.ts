@@ -6,6 +6,7 @@
 import { ArchivedSegment, unlessDamaged } from '../store/archived-segment.js'
 import { listSealPages, listStream, parseSegmentObject, sealNameOf, timeOfObjectId } from '../store/layout.js'
 import { readSealPage } from '../store/seal-pages.js'
+import { groupBy } from '../../../base/group-by.js'
 import { inParallel } from '../../../base/in-parallel.js'
 import { decodeGenesis } from '../../../chain/index.js'
 import { sealedBelow } from './archive-runtime.js'
@@ -49,9 +50,13 @@ export class CutOffObjects {
 
   /**
    * Returns a partition's cut-off objects, and the versions of deleted ones. For partition 0, the result also includes
-   * all objects of the stream's partitions that the catalog no longer knows after a restore.
+   * all objects of the stream's partitions that the catalog no longer knows after a restore. Of a lost stream, it has
+   * all objects.
    */
   async objectsOf (stream: StreamId, signal: AbortSignal): Promise<ListedObject[]> {
+    if (this.isLost(stream)) {
+      return await this.#listAll((await this.#lostPartitions(signal)).get(stream) ?? [], signal)
+    }
     const sealed = sealedBelow(this.#runtime, stream)
     const { objects } = await listStream(this.#store, stream, { versions: true, signal })
     const own = new Set(await this.#sweeper.own(stream, objects.filter(({ number }) => number < sealed)))
@@ -61,9 +66,26 @@ export class CutOffObjects {
         found.push(object)
       }
     }
-    for (const lost of await this.#lostPartitionsOf(stream, signal)) {
-      for await (const object of this.#store.list(`streams/${lost}/`, { versions: true, signal })) {
-        found.push(object)
+    if (this.#runtime.catalog.lastRecoveryOf(stream) == null) {
+      return found
+    }
+
+    return [...found, ...await this.#listAll((await this.#lostPartitions(signal)).get(stream) ?? [], signal)]
+  }
+
+  /** Returns true if the catalog has never known a stream, because it was created after the restored backup. */
+  isLost (stream: StreamId): boolean {
+    const { catalog } = this.#runtime
+
+    return !catalog.isNamed(stream) && !catalog.isPurged(stream)
+  }
+
+  /** Returns the objects and versions of the whole streams that a restore has lost, by the ids of these streams. */
+  async ofLostStreams (signal: AbortSignal): Promise<Map<StreamId, ListedObject[]>> {
+    const found = new Map<StreamId, ListedObject[]>()
+    for (const [stream, partitions] of await this.#lostPartitions(signal)) {
+      if (this.isLost(stream)) {
+        found.set(stream, await this.#listAll(partitions, signal))
       }
     }
 
@@ -75,7 +97,9 @@ export class CutOffObjects {
    */
   async discard (stream: StreamId, keys: readonly string[], signal: AbortSignal): Promise<void> {
     const pages: string[] = []
-    for (const page of await listSealPages(this.#store, stream, { signal })) {
+    // The keys of a lost stream include its pages.
+    const listed = this.isLost(stream) ? [] : await listSealPages(this.#store, stream, { signal })
+    for (const page of listed) {
       const number = Math.min(page.first + page.count, sealedBelow(this.#runtime, stream)) - 1
       const hash = (await readSealPage(this.#store, page, { signal }))?.[number - page.first]?.certificate.hash
       if (hash != null && (await this.#sweeper.own(stream, [{ number, seal: sealNameOf(hash) }])).length === 0) {
@@ -108,28 +132,46 @@ export class CutOffObjects {
     return place == null ? timeOfObjectId(object.id) < recovery.timestamp : place.height < recovery.resumeAt
   }
 
-  async #lostPartitionsOf (stream: StreamId, signal: AbortSignal): Promise<StreamId[]> {
-    const { catalog, catalogStream } = this.#runtime
-    if (catalog.lastRecoveryOf(stream) == null) {
-      return []
-    }
-    if (this.#unnamed == null) {
-      const unnamed = new Map<StreamId, StreamId | undefined>()
-      for await (const listed of this.#store.list('streams/', { signal })) {
-        const object = parseSegmentObject(listed)
-        if (object != null && !catalog.isNamed(object.stream) && !unnamed.has(object.stream)) {
-          const bytes = await unlessDamaged(ArchivedSegment.genesisIn(this.#store, object, { signal }))
-          if (bytes != null) {
-            unnamed.set(object.stream, decodeGenesis(bytes).partitionOf)
-          }
-        }
+  async #listAll (streams: readonly StreamId[], signal: AbortSignal): Promise<ListedObject[]> {
+    const found: ListedObject[] = []
+    for (const stream of streams) {
+      for await (const object of this.#store.list(`streams/${stream}/`, { versions: true, signal })) {
+        found.push(object)
       }
-      // The listing may include a partition that was just added. The catalog catches up, so that this partition isn't
-      // mistaken for a lost one.
-      await catalogStream.catchUp()
-      this.#unnamed = unnamed
     }
 
-    return [...this.#unnamed].flatMap(([id, whole]) => whole === stream && !catalog.isNamed(id) ? id : [])
+    return found
+  }
+
+  /** Returns the partitions that a restore has lost, by the id of their whole stream. */
+  async #lostPartitions (signal: AbortSignal): Promise<Map<StreamId, StreamId[]>> {
+    this.#unnamed ??= await this.#findUnnamed(signal)
+    const unnamed = this.#unnamed
+
+    return groupBy([...unnamed.keys()].filter(stream => this.isLost(stream)), stream => unnamed.get(stream) ?? stream)
+  }
+
+  async #findUnnamed (signal: AbortSignal): Promise<Map<StreamId, StreamId | undefined>> {
+    const unnamed = new Map<StreamId, StreamId | undefined>()
+    const read = new Set<StreamId>()
+    for await (const listed of this.#store.list('streams/', { versions: true, signal })) {
+      const object = parseSegmentObject(listed)
+      if (object == null || !this.isLost(object.stream) || read.has(object.stream)) {
+        continue
+      }
+      // A partition without a readable object counts as a stream of its own.
+      const bytes = object.version == null
+        ? await unlessDamaged(ArchivedSegment.genesisIn(this.#store, object, { signal }))
+        : undefined
+      unnamed.set(object.stream, bytes && decodeGenesis(bytes).partitionOf)
+      if (bytes != null) {
+        read.add(object.stream)
+      }
+    }
+    // The listing may include a partition that was just added. The catalog catches up, so that this partition isn't
+    // mistaken for a lost one.
+    await this.#runtime.catalogStream.catchUp()
+
+    return unnamed
   }
 }

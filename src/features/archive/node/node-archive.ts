@@ -176,8 +176,14 @@ export class NodeArchive implements DataPlace {
    */
   async discard ({ stream, dryRun }: DiscardCutOffRequest): Promise<string[]> {
     const { claim, cutOff, eraser } = this.#neededParts
+    const { catalogStream, segments } = this.#runtime
     const { signal } = this.#stop
     await claim.confirm(signal)
+    await catalogStream.catchUp()
+    // Only the nodes that store a partition know which of its objects belong to its chain.
+    if (!segments.has(stream) && !cutOff.isLost(stream)) {
+      return []
+    }
     const keys = (await cutOff.keysOf(stream, signal)).slice(0, LEFT_MAX)
     if (!dryRun) {
       await cutOff.discard(stream, keys, signal)

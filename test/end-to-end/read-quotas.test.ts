@@ -7,7 +7,7 @@ import { signerOf } from '../../src/transport/keys.js'
 import { collect } from '../client/support.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { VirtualCluster } from '../cluster/virtual-cluster.js'
-import { HttpClient } from '../features/http-api/http-client.js'
+import { HttpClient, nextData, succeeded } from '../features/http-api/http-client.js'
 import { recordsOf } from '../features/kafka/raw-client.js'
 import { connectKafka } from '../features/kafka/virtual-brokers.js'
 import { gatewayWithSockets } from '../simulation/node/sim-socket.js'
@@ -198,5 +198,85 @@ describe('a quota for reads', () => {
     expect(cluster.now() - startMs).to.be.below(5_000)
     expect(await failureOf(table.get('a'))).to.include({ name: 'QuotaError', subject: '*' })
     await operator.access.revoke({ subject: '*', streams: '*' })
+  })
+})
+
+describe("the quota of a link's signer", () => {
+  const BURST = 200
+  const VALUE = JSON.stringify('x'.repeat(10_000))
+  let cluster: VirtualCluster
+  let operator: Client
+  let writer: HttpClient
+  let browser: HttpClient
+  let keys = 0
+
+  before(async () => {
+    cluster = await VirtualCluster.start(3, { closed: true, http: true })
+    operator = await cluster.operator()
+    await operator.createStream('chats', { keyIndex: true })
+    await operator.access.grant({ subject: '@nodes', rights: ['append'], streams: 'chats' })
+    writer = HttpClient.of(cluster, 0, signerOf(cluster.operatorKey))
+    browser = HttpClient.of(cluster, 0)
+    succeeded(await writer.put('stream/chats/other', '"small"'))
+  })
+  after(async () => {
+    await cluster.stop()
+  })
+
+  /** Returns the path and a link of a new key with one large value, and another link of the same new signer. */
+  async function newLinks (): Promise<{ path: string, large: string, other: string }> {
+    const signer = await cluster.connect()
+    const key = `large-${++keys}`
+    const path = `stream/chats/${key}`
+    const quota = { bytesPerSecond: 20 * 1024 }
+    await operator.access.grant({ subject: signer.peerId, rights: ['read'], streams: 'chats', quota })
+    succeeded(await writer.put(path, VALUE))
+    const chats = await signer.openStream('chats')
+    const linkTo = async (key: string): Promise<string> => (await chats.link(key)).slice('/v1/'.length)
+
+    return { path, large: await linkTo(key), other: await linkTo('other') }
+  }
+
+  for (const method of ['GET', 'HEAD']) {
+    it(`serves another link during a burst of ${method} requests with one link`, async () => {
+      const { large, other } = await newLinks()
+      const beganMs = cluster.now()
+      const burst = Promise.all(Array.from({ length: BURST }, async () => (await browser.send(method, large)).status))
+      await cluster.sleep(2_000)
+      const { status } = await browser.get(other)
+      const tookMs = cluster.now() - beganMs
+      const statuses = new Set(await burst)
+
+      expect(status).to.equal(200)
+      expect(tookMs).to.be.below(5_000)
+      expect([...statuses]).to.have.members([200, 429])
+      expect(cluster.now() - beganMs).to.be.below(30_000)
+      expect((await browser.get(large)).status).to.equal(200)
+    })
+  }
+
+  it('serves another link while many live reads of one link search for their key again', async () => {
+    const { path, large, other } = await newLinks()
+    const responses = []
+    for (let count = 0; count < 100; count++) {
+      responses.push(await browser.events(`${large}&offset=now&live=sse`))
+    }
+    // A record without a state makes each reader search for the key's latest record, and then ends its response.
+    const stream = await operator.openStream('chats')
+    await stream.append({ key: path.split('/').at(-1)!, value: VALUE })
+    await cluster.sleep(2_000)
+
+    expect((await browser.get(other)).status).to.equal(200)
+    expect(new Set(await Promise.all(responses.map(nextData)))).to.deep.equal(new Set([undefined]))
+  })
+
+  it("doesn't let a long poll that waits for records delay the other reads of its key", async () => {
+    const { path, large } = await newLinks()
+    const poll = browser.get(`${large}&offset=now&live=long-poll`)
+    await cluster.sleep(1_000)
+    const { status } = await browser.send('HEAD', large)
+    succeeded(await writer.post(path, '"new"'))
+
+    expect([status, (await poll).text]).to.deep.equal([200, '["new"]'])
   })
 })

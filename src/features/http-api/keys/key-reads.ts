@@ -4,6 +4,7 @@ import { BodyFormat, mediaTypeOf } from '../format/body-format.js'
 import { checkIsOffset, isOffsetOf } from '../format/offset.js'
 import { parseOffset } from '../format/parse-offset.js'
 import { HttpError } from '../problem.js'
+import { nameOfKey } from '../read/follower.js'
 import { PageReader } from '../read/page-reader.js'
 import { NOW, readQueryOf, START } from '../read/read-query.js'
 import { ReadResponse } from '../read/read-response.js'
@@ -96,7 +97,7 @@ export class KeyReads {
 
   /** @throws {HttpError} if the key doesn't exist */
   async #find ({ read, key }: KeyRead): Promise<LivingKey> {
-    await read.charge(0) // A client that is over its quota must not cause any work.
+    await read.beginSearch(nameOfKey(key.bytes)) // A client that is over its quota must not cause any work.
     const { blocks: [latest], end } = await key.findNewest({ from: 0, limit: 1 }, read.signal)
     const state = unlessExpired(stateOfLatest(latest), this.#runtime.clock.nowMicros() / 1000)
     const { link } = read.call.caller

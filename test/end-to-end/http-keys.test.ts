@@ -2,6 +2,7 @@ import { expect } from 'chai'
 import { backup, restore } from '../../src/features/backup/index.js'
 import { LONG_POLL_MS } from '../../src/features/http-api/read/read-response.js'
 import { signerOf } from '../../src/transport/keys.js'
+import { failureOf } from '../cluster/eventually.js'
 import { collect } from '../cluster/keyed-records.js'
 import { mountStore } from '../cluster/memory-directory.js'
 import { VirtualCluster } from '../cluster/virtual-cluster.js'
@@ -496,6 +497,46 @@ describe('a key at a path of its own', () => {
       ]
 
       expect([statusesOf(answers), await valuesUntilEnd(events)]).to.deep.equal([[404, 200, 404], []])
+    })
+  })
+
+  describe('whose long history is read slowly', () => {
+    /** Each value is a page of its own, and takes the reader's quota five seconds. */
+    const VALUES = 8
+    const VALUE_BYTES = 1_100_000
+
+    async function createLong (headers: RequestHeaders): Promise<[reader: HttpClient, path: string]> {
+      const [stream, path] = await create({ ...INDEXED, recordBytesMax: 2 * VALUE_BYTES })
+      succeeded(await http.put(path, undefined, { 'content-type': 'application/json', ...headers }))
+      for (const at of range(VALUES)) {
+        succeeded(await http.post(path, JSON.stringify(`${at}`.padEnd(VALUE_BYTES))))
+      }
+      const quota = { bytesPerSecond: VALUE_BYTES / 5 }
+
+      return [await userWith({ rights: ['read'], streams: stream.name, quota }), path]
+    }
+
+    it('sends no further page after a DELETE, also if its name is used again', async () => {
+      const [reader, path] = await createLong({})
+      const events = await reader.events(`${path}?offset=-1&live=sse`)
+      await nextData(events)
+      succeeded(await http.send('DELETE', path))
+      succeeded(await http.put(path, '"of someone else"'))
+
+      expect((await valuesUntilEnd(events)).length).to.be.at.most(1)
+    })
+
+    it('cuts the response off after its expiry', async () => {
+      const [reader, path] = await createLong({ 'stream-expires-at': new Date(cluster.now() + 10_000).toISOString() })
+
+      expect(await failureOf(reader.get(path))).to.include({ code: 'ECONNRESET' })
+    })
+
+    it('is kept alive by that read', async () => {
+      const [reader, path] = await createLong({ 'stream-ttl': 20 })
+
+      expect((JSON.parse((await reader.get(path)).text) as unknown[]).length).to.equal(VALUES)
+      expect((await http.send('HEAD', path)).status).to.equal(200)
     })
   })
 

@@ -35,6 +35,8 @@ export interface KeyReaderOptions {
   readonly read: Pick<OpenRead, 'isErased' | 'onCatalogChange'>
   /** returns the key's present state, and renews its TTL. It throws if the key doesn't exist */
   readonly load: () => Promise<LivingKey>
+  /** is like `load` for a read that is under way. It also throws if another key has the name by now */
+  readonly confirm: () => Promise<void>
   readonly clock: Clock
   readonly signal: AbortSignal
 }
@@ -50,14 +52,18 @@ export class KeyReader {
    * Yields the values up to an end, in at least one delivery.
    *
    * @throws {TrimmedError} if a trim has removed values of this key that the reader hasn't got
+   * @throws {HttpError} before a further page, if the key is deleted or has expired
    */
   async *upTo (start: Start, end: { readonly height: Height, readonly isClosed: boolean }): AsyncGenerator<Delivery> {
-    const { pages, created } = this.#options
+    const { pages, created, confirm } = this.#options
     let position = start
     let from = start === 'start' ? created : start
     while (from < end.height) {
       try {
         for await (const delivery of pages.upTo(from, end)) {
+          if (position !== start) {
+            await confirm() // The client decides how long a page takes.
+          }
           yield* withoutStates(delivery)
           position = delivery.end
         }

@@ -79,16 +79,20 @@ export class KeyReads {
     const { read, key } = keyRead
     const { call, signal } = read
     const { partition, selection, settings } = key
-    const load = async (): Promise<LivingKey> => await this.#findAndRenew(keyRead)
+    const load = async (): Promise<LivingKey> => await this.#renew(keyRead, await this.#find(keyRead))
     const living = await load()
     const { created, mediaType, end, isClosed } = living.state
+    let confirmed = living
+    const confirm = async (): Promise<void> => {
+      confirmed = await this.#renew(keyRead, await this.#findAgain(keyRead, confirmed))
+    }
     const start = startIn(query, key, living.state)
     if (query.live != null) {
       await followers.find(partition.id)?.failIfLost(living.partitionEnd, signal)
     }
     const { client } = call.caller
     const pages = new PageReader({ memory, followers, read, clock, partition, selection, horizon: 0, client, signal })
-    const reader = new KeyReader({ key, created, pages, read, load, clock, signal })
+    const reader = new KeyReader({ key, created, pages, read, load, confirm, clock, signal })
     const format = new BodyFormat({ ...settings, mediaType }, call.hasEnvelopes)
     const response = new ReadResponse({ read, format, origin: { horizon: 0, created }, cursor: query.cursor, clock })
     const sending = { read, reader, response, follow: (waiting: AbortSignal) => reader.follow(start, living, waiting) }
@@ -108,9 +112,24 @@ export class KeyReads {
     return { state, partitionEnd: end }
   }
 
-  async #findAndRenew (keyRead: KeyRead): Promise<LivingKey> {
-    const { read, target, key } = keyRead
-    const living = await this.#find(keyRead)
+  /**
+   * Only searches the records that are newer than a known state, so that the client doesn't pay for that state again.
+   *
+   * @throws {HttpError} if the known key no longer exists
+   */
+  async #findAgain ({ read, key }: KeyRead, known: LivingKey): Promise<LivingKey> {
+    const { blocks: [newer], end } = await key.findNewest({ from: known.state.height + 1, limit: 1 }, read.signal)
+    const latest = newer == null ? known.state : stateOfLatest(newer)
+    const state = unlessExpired(latest, this.#runtime.clock.nowMicros() / 1000)
+    if (state?.created !== known.state.created) {
+      throw new HttpError(404, NO_SUCH_KEY)
+    }
+
+    return { state, partitionEnd: end }
+  }
+
+  /** Renews the TTL of a key if that is due, and returns the key as it was found. */
+  async #renew ({ read, target, key }: KeyRead, living: LivingKey): Promise<LivingKey> {
     if (needsRenewal(living.state, this.#runtime.clock.nowMicros() / 1000)) {
       await this.#writes.renew(target, key, read.signal)
     }

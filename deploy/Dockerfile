@@ -1,6 +1,6 @@
 # An image of a node, from a release's tarball:
 #
-#   npm pack && docker build -f deploy/Dockerfile -t catenary:0.4.0 .
+#   npm pack && docker build -f deploy/Dockerfile -t catenary:0.5.0 .
 FROM node:24-bookworm-slim
 COPY catenary-*.tgz /tmp/catenary.tgz
 # the native parts come in the packages: no script has to run, and nothing is compiled

@@ -37,7 +37,7 @@ spec:
       containers:
         - name: client
           command: [sh, -c, "install -m 600 /secret/key /private/key && exec sleep infinity"]
-          image: catenary:0.4.0
+          image: catenary:0.5.0
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false

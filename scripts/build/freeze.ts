@@ -3,7 +3,7 @@
  * three nodes with every shape of stream, a node with cells, a backup, an archive, proofs and a published log. It needs
  * Linux and GNU tar. Only a published release is frozen, so it replaces the files of versions that have no tag.
  *
- *   npm run freeze -- 0.4.0
+ *   npm run freeze -- 0.5.0
  */
 import '../../src/base/polyfill.js'
 import '../../test/chai.js'
@@ -60,7 +60,7 @@ const LEFT_OUT = /^LOG(\.old)?$/
 
 const { version } = scriptArguments(
   'Writes test/fixtures/releases/VERSION/',
-  cli => cli.positional('version', { demandOption: true, describe: 'the version of the release, such as 0.4.0' })
+  cli => cli.positional('version', { demandOption: true, describe: 'the version of the release, such as 0.5.0' })
 )
 const target = join(RELEASES, version)
 const tags = execFileSync('git', ['tag', '--list', 'v*'], { encoding: 'utf8' }).split('\n')

@@ -9,7 +9,7 @@ replicas: 3
 cells: auto
 
 # An image built from deploy/Dockerfile.
-image: catenary:0.4.0
+image: catenary:0.5.0
 imagePullPolicy: IfNotPresent
 imagePullSecrets: []
 

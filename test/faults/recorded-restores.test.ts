@@ -15,6 +15,7 @@ import type { RestoreOptions, RestoreReport } from '../../src/features/backup/in
 import type { MemoryStore } from '../features/archive/memory-store.js'
 
 const BACKUP = '/virtual/recorded'
+const OLDER = '/virtual/recorded-older'
 const ARCHIVE = '/virtual/recorded-archive'
 const WITH_ARCHIVE = { archive: ARCHIVE, acceptLoss: true }
 /** the calls by which a restore changes the cluster */
@@ -87,6 +88,19 @@ describe('a recorded restore', () => {
     return stop.signal.aborted
   }
 
+  /** Runs a restore that records all its recoveries, but gives the nodes no segment. */
+  async function restoreWithoutUploads (options: RestoreOptions = {}): Promise<void> {
+    const serve = Object.getOwnPropertyDescriptor(Recoverer.prototype, 'serve')!
+    Object.defineProperty(Recoverer.prototype, 'serve', {
+      value: () => Promise.reject(new InvalidArgumentError('cut'))
+    })
+    try {
+      await restore(client, BACKUP, options)
+    } finally {
+      Object.defineProperty(Recoverer.prototype, 'serve', serve)
+    }
+  }
+
   /** Runs two commands that are joined by a pipe. @param bytes - how much passes the pipe before it breaks */
   async function runPipeline (line: string, bytes?: number): Promise<number> {
     const [read, write] = line.split(' | ').map(command => command.trim().split(' ').slice(1))
@@ -153,20 +167,28 @@ describe('a recorded restore', () => {
 
   it('does not warn of skipped work if it was killed after it had recorded its recoveries', async () => {
     await replace(2)
-    const serve = Object.getOwnPropertyDescriptor(Recoverer.prototype, 'serve')!
-    Object.defineProperty(Recoverer.prototype, 'serve', {
-      value: () => Promise.reject(new InvalidArgumentError('cut'))
-    })
-    try {
-      await restore(client, BACKUP)
-    } finally {
-      Object.defineProperty(Recoverer.prototype, 'serve', serve)
-    }
+    await restoreWithoutUploads()
 
     const report = await restore(client, BACKUP)
     expect(report.streams.find(({ name }) => name === 'orders')).to.include({ action: 'recover' })
     expect(report.maySkip).to.deep.equal([])
     expect(await textsOf('orders')).to.deep.equal(['one', 'two', 'three'])
+  })
+
+  it('does not cut a half-finished stream further back if it is repeated with an older backup', async () => {
+    await (await client.openStream('closed')).remove()
+    const older = cluster.world.bucket.newMemory()
+    unmounts.push(mountStore(OLDER, older))
+    await backup(client, OLDER)
+    await (await client.openStream('orders')).append({ value: 'six' })
+    await backup(client, BACKUP)
+    await replace()
+    await restoreWithoutUploads()
+
+    const { skipped } = await restore(client, OLDER)
+    expect(skipped.map(({ name }) => name)).to.deep.equal(['orders'])
+    expect((await restore(client, BACKUP)).skipped).to.deep.equal([])
+    expect(await textsOf('orders')).to.deep.equal(['one', 'two', 'three', 'four', 'five', 'six'])
   })
 
   it('brings back a purged stream with its group at its run, if it is killed at any step', async () => {

@@ -66,7 +66,8 @@ export const command = defineCommand(
         .option('accept-loss', {
           type: 'boolean',
           default: false,
-          describe: 'continue without the records that the archive has from after the run; their objects stay there'
+          describe:
+            'continue without records that are newer than the run, and that the archive has or an earlier restore had'
         })
         .option('recovery-key', {
           type: 'string',

@@ -1,7 +1,7 @@
 /** Finds out what a restore has to do for one stream, and from which sources. It changes nothing. */
 import { mayTrimBefore } from '../../../actors/sealed/retention.js'
 import { InvalidArgumentError, InvalidBackupError, StreamUnavailableError } from '../../../base/errors.js'
-import { fromBase64, kindOf, namedBySeal, partitionCountOf, totalsAfter } from '../../../chain/index.js'
+import { fromBase64, kindOf, namedBySeal, partitionCountOf, recoveryOf, totalsAfter } from '../../../chain/index.js'
 import { partOf } from '../../../cluster/state/catalog-state.js'
 import { members } from '../../../cluster/state/members.js'
 import { partitionCount } from '../../../cluster/state/partitions.js'
@@ -55,8 +55,11 @@ export async function stepOf (restoring: Restoring, target: Target): Promise<Ste
   const runEnd = Math.max(found?.backedUp.end ?? 0, lastSegment?.descriptor.baseHeight ?? 0)
   if (task !== 'repair') {
     checkEndsWithRun(plan, runEnd)
-  } else if (archive == null && acceptLoss !== true) {
-    checkKeepsArchived(plan)
+  } else if (acceptLoss !== true) {
+    checkKeepsRecovered(plan)
+    if (archive == null) {
+      checkKeepsArchived(plan)
+    }
   }
   const lacked = archive && await describeLacked(plan, archive.source)
   if (lacked != null) {
@@ -155,6 +158,21 @@ function checkEndsWithRun ({ name, needs, cut }: RecoveryPlan, runEnd: Height): 
       name,
       [],
       ['nodes have later records than its run, which they are still deleting after a purge, or have got from a later run']
+    )
+  }
+}
+
+/**
+ * A stream stops waiting for its run when its recovery is recorded, which is before any node has its records. So an
+ * interrupted restore that is repeated with another backup would replace that recovery.
+ *
+ * @throws {InvalidArgumentError} if the recovery would cut off records that the stream's last recovery has kept
+ */
+function checkKeepsRecovered ({ needs, cut, listed }: RecoveryPlan): void {
+  const last = listed && recoveryOf(listed)
+  if (needs === 'signing' && last != null && cut.height < last.cut) {
+    throw new InvalidArgumentError(
+      `its last recovery has kept the records below height ${last.cut}, but this backup and the nodes only have those below ${cut.height}. If a restore was interrupted, repeat it with the same backup. To cut these records off permanently, pass --accept-loss`
     )
   }
 }

@@ -52,7 +52,8 @@ export interface RestoreOptions {
   readonly acceptErased?: boolean | undefined
   /**
    * Accepts that the restored streams lack records that the archive has. The objects of these records stay in the
-   * archive: see `leftOut` in the plan. @default false
+   * archive: see `leftOut` in the plan. It also lets a repair cut off records that an earlier recovery has kept, if
+   * neither the backup nor a node has them. @default false
    */
   readonly acceptLoss?: boolean | undefined
   /**

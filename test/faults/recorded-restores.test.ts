@@ -191,6 +191,25 @@ describe('a recorded restore', () => {
     expect(await textsOf('orders')).to.deep.equal(['one', 'two', 'three', 'four', 'five', 'six'])
   })
 
+  for (const step of [1, 3, 6]) {
+    it(`reports no repair if it is repeated after it was killed at step ${step}`, async () => {
+      await replace()
+      await restoreUntil(step, {})
+      const { code, stderr } = await runCommand(cluster, ['restore', BACKUP])
+
+      expect(code, stderr).to.equal(0)
+      expect(stderr).not.to.match(/repair|neither a node|undefined| 0 streams/)
+    })
+  }
+
+  it('reports the streams of which it has finished an interrupted restore', async () => {
+    await replace()
+    await restoreWithoutUploads()
+    const { stderr } = await runCommand(cluster, ['restore', BACKUP, '--stream', 'orders'])
+
+    expect(stderr).to.include('finished the interrupted restore of 1 stream').and.not.include('repair')
+  })
+
   it('brings back a purged stream with its group at its run, if it is killed at any step', async () => {
     let step = 1
     for (let isKilled = true; isKilled; step++) {

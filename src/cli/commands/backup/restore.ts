@@ -186,7 +186,7 @@ function isPartition ({ name }: StreamPart): boolean {
 }
 
 function describePlan (plan: RestorePlan, archive: string | undefined): string[] {
-  const { run, moment, streams, skipped, leftOut, formerLists, later } = plan
+  const { run, streams, skipped, leftOut, formerLists, later } = plan
   const tearing = streams.filter(({ mayTear }) => mayTear).map(({ name, partOf }) => partOf === '' ? name : partOf)
   const skipping = streams.filter(({ maySkip }) => maySkip).map(({ partOf }) => partOf)
   const line = ([name, parts]: [string, PlannedStream[]]): string => {
@@ -208,11 +208,7 @@ function describePlan (plan: RestorePlan, archive: string | undefined): string[]
   }
 
   return [
-    run == null
-      ? 'The plan for a repair:'
-      : `The plan for run ${run}, which ${
-        moment == null ? 'may lack records of any age' : `restores everything from before ${moment.toISOString()}`
-      }:`,
+    headingOf(plan),
     ...byStream(streams).map(line),
     ...skipped.map(({ name }) => `  ${name}: skip`),
     ...describeLeftOut(leftOut),
@@ -220,7 +216,7 @@ function describePlan (plan: RestorePlan, archive: string | undefined): string[]
     ...archive == null
       ? []
       : [`This cluster takes over the archive ${archive}. Any other one that uses it can only read it then.`],
-    ...streams.some(({ action }) => action === 'recover')
+    ...streams.some(({ action, isResumed }) => action === 'recover' && isResumed !== true)
       ? ['Records that neither a node, the backup nor the archive has are lost.']
       : [],
     ...run == null ? [] : ['Writes and locks after the run are lost, and groups repeat their later work.'],
@@ -240,6 +236,18 @@ function describePlan (plan: RestorePlan, archive: string | undefined): string[]
       `These streams come first, because they were written last. Once they accept writes, another plan follows. Partitions and internal streams that are left: ${later}.`
     ]
   ]
+}
+
+function headingOf ({ run, moment, streams }: RestorePlan): string {
+  if (run == null) {
+    return streams.every(({ isResumed }) => isResumed === true)
+      ? 'The plan for the rest of an interrupted restore:'
+      : 'The plan for a repair:'
+  }
+
+  return `The plan for run ${run}, which ${
+    moment == null ? 'may lack records of any age' : `restores everything from before ${moment.toISOString()}`
+  }:`
 }
 
 function describeFormerLists ({ name, writers, readers, admins }: FormerLists): string[] {
@@ -280,13 +288,18 @@ function describeReport ({ run, moment, streams, skipped, damage, backup }: Rest
     return ['nothing was restored']
   }
   const restored = streams.filter(({ action }) => action === 'restore' || action === 'return')
-  const repaired = streams.filter(stream => !restored.includes(stream))
+  const others = streams.filter(stream => !restored.includes(stream))
+  const repaired = others.filter(({ isResumed }) => isResumed !== true)
+  // A stream counts only once, even if the interrupted restore had reached some of its partitions.
+  const counted = new Set(restored.map(({ partOf }) => partOf))
+  const resumed = others.filter(({ isResumed, partOf }) => isResumed === true && !counted.has(partOf))
   const countIn = (parts: readonly StreamPart[]): string => formatCount(byStream(parts).length, 'stream')
   const asOf = moment == null ? '' : ` as of ${moment.toISOString()},`
 
   return [
     ...streams.length === 0 ? ['nothing to do: no stream waits for a restore or is damaged'] : [],
     ...restored.length === 0 ? [] : [`restored ${countIn(restored)}${asOf} from run ${run}`],
+    ...resumed.length === 0 ? [] : [`finished the interrupted restore of ${countIn(resumed)}`],
     ...repaired.length === 0 ? [] : [`repaired ${countIn(repaired)}`],
     ...streams.some(({ recovery }) => recovery != null)
       ? ['Verifiers of later proofs need one more value. To print it, run: catenary stream recoveries STREAM']

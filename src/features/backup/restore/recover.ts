@@ -1,6 +1,7 @@
 /** Carries out a plan: first makes every stream writable, and then gives the nodes the older segments. */
 import { ArchiveDamagedError, InvalidBackupError } from '../../../base/errors.js'
 import { groupBy } from '../../../base/group-by.js'
+import { onlyGiven } from '../../../base/undefined-options.js'
 import { fromBase64, kindOf } from '../../../chain/index.js'
 import { partOf } from '../../../cluster/state/catalog-state.js'
 import { RUNS_MAX } from '../../../cluster/state/erasures.js'
@@ -84,7 +85,8 @@ async function recordChanges ({ recoverer, catalogOf, signal }: Restoring, parts
  */
 export async function completeStream (restoring: Restoring, step: WritableStep): Promise<RestoredStream> {
   const { client, recoverer, folder, damage, signal } = restoring
-  const { name, stream, partOf, planned: { action, erased }, plan, found, cutOff, backups, archive, recovery } = step
+  const { name, stream, partOf, planned, plan, found, cutOff, backups, archive, recovery } = step
+  const { action, isResumed, erased } = planned
   const { number, firstKept } = plan.cut.segment.descriptor
   const sources = backups.map(source =>
     servedFrom(restoring, source === archive?.source ? withoutErased(archive.source, damage) : source)
@@ -115,7 +117,7 @@ export async function completeStream (restoring: Restoring, step: WritableStep):
   }
   const missing = [...step.lost, ...await recoverer.missing(opened, signal)]
 
-  return { name, stream, partOf, action, recovery, missing }
+  return { name, stream, partOf, action, ...onlyGiven({ isResumed }), recovery, missing }
 }
 
 /**

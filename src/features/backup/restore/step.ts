@@ -74,6 +74,7 @@ export async function stepOf (restoring: Restoring, target: Target): Promise<Ste
 
   const repair = plan.needs === 'nothing' ? 'complete' : 'recover'
   const action = task === 'repair' ? repair : task
+  const isResumed = task === 'repair' && isRecoveredAt(plan, runEnd)
   const erased = archive == null ? [] : await erasedSince(plan, archive.source)
   if (action === 'complete' && erased.length === 0 && !await lacksSegments(restoring, plan)) {
     return undefined
@@ -85,6 +86,7 @@ export async function stepOf (restoring: Restoring, target: Target): Promise<Ste
     stream,
     partOf,
     action,
+    ...isResumed ? { isResumed } : {},
     run: (found ?? cutOff)?.manifest.run,
     cut: plan.cut.height,
     trimmedBytes: found == null ? 0 : await trimmedOf(restoring, found, settings),
@@ -214,6 +216,18 @@ function nextSettings ({ state, options }: Restoring, { name, stream, needs, cut
   const { keyIndex: _, placedKeys: __, compact: ___, indexedHeaders: ____, ...plain } = settings
 
   return { ...plain, partitions }
+}
+
+/**
+ * Returns true if an earlier restore has recovered a stream at the end of its run, and no backup has followed. A stream
+ * that backups omit has no run.
+ */
+function isRecoveredAt ({ name, needs, listed }: RecoveryPlan, runEnd: Height): boolean {
+  if (needs === 'signing' || listed == null) {
+    return false
+  }
+
+  return kindOf(name).backup === 'omit' ? needs === 'serving' : recoveryOf(listed)?.cut === runEnd
 }
 
 /**

@@ -103,6 +103,8 @@ export interface PlannedStream extends StreamPart {
    * The last two are repairs. They also finish a restore that was interrupted after the stream's recovery.
    */
   readonly action: 'restore' | 'return' | 'recover' | 'complete'
+  /** true if the action only finishes an interrupted restore of this stream; otherwise absent */
+  readonly isResumed?: boolean
   /**
    * The number of the run from which the stream is restored. It is undefined if no run has the stream, which then only
    * keeps the records that the nodes still have.
@@ -177,7 +179,7 @@ export interface RestoreProgress {
   readonly bytes: number
 }
 
-export interface RestoredStream extends StreamPart {
+export interface RestoredStream extends StreamPart, Pick<PlannedStream, 'isResumed'> {
   readonly action: PlannedStream['action']
   /** its last recovery; undefined if it has had none */
   readonly recovery: Recovery | undefined

@@ -210,6 +210,33 @@ describe('a recorded restore', () => {
     expect(stderr).to.include('finished the interrupted restore of 1 stream').and.not.include('repair')
   })
 
+  for (const isUploaded of [false, true]) {
+    it(`fails if --no-retention comes too late for a ${isUploaded ? 'finished' : 'recovered'} stream`, async () => {
+      await (await client.openStream('orders')).alter({ retention: { ageMs: 3_600_000 } })
+      await backup(client, BACKUP)
+      await replace()
+      if (isUploaded) {
+        await restore(client, BACKUP, { streams: ['orders'] })
+      } else {
+        await restoreWithoutUploads()
+      }
+      const { code, stderr } = await runCommand(cluster, ['restore', BACKUP, '--no-retention'])
+
+      expect(code, stderr).to.equal(1)
+      expect(stderr).to.include('catenary stream alter orders --retention all')
+    })
+  }
+
+  it('succeeds if it is repeated with --no-retention, which the first attempt has had too', async () => {
+    await (await client.openStream('orders')).alter({ retention: { ageMs: 3_600_000 } })
+    await backup(client, BACKUP)
+    await replace()
+    await restoreWithoutUploads({ retention: false })
+
+    expect((await restore(client, BACKUP, { retention: false })).damage).to.deep.equal([])
+    expect((await (await client.openStream('orders')).info()).settings.retention).to.equal(undefined)
+  })
+
   it('brings back a purged stream with its group at its run, if it is killed at any step', async () => {
     let step = 1
     for (let isKilled = true; isKilled; step++) {

@@ -194,6 +194,7 @@ function describePlan (plan: RestorePlan, archive: string | undefined): string[]
     const archived = sum(({ archived }) => archived)
     const trimmed = sum(({ trimmedBytes }) => trimmedBytes)
     const erased = sum(({ erased }) => countOf(erased))
+    const remedy = parts.some(({ isResumed }) => isResumed === true) ? '' : ' unless you pass --no-retention'
     const runs = new Set(parts.map(({ run }) => run))
 
     return [
@@ -203,7 +204,7 @@ function describePlan (plan: RestorePlan, archive: string | undefined): string[]
       ),
       ...archived === 0 ? [] : [`leave ${formatCount(archived, 'segment')} in the archive`],
       ...erased === 0 ? [] : [`erase ${formatCount(erased, 'record')} again`],
-      ...trimmed === 0 ? [] : [`its retention will trim ${formatSize(trimmed)} unless you pass --no-retention`]
+      ...trimmed === 0 ? [] : [`its retention will trim ${formatSize(trimmed)}${remedy}`]
     ].join('; ')
   }
 

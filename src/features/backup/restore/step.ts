@@ -75,11 +75,14 @@ export async function stepOf (restoring: Restoring, target: Target): Promise<Ste
   const repair = plan.needs === 'nothing' ? 'complete' : 'recover'
   const action = task === 'repair' ? repair : task
   const isResumed = task === 'repair' && isRecoveredAt(plan, runEnd)
+  const settings = nextSettings(restoring, plan)
+  if (isResumed) {
+    reportKeptRetention(restoring, target, settings)
+  }
   const erased = archive == null ? [] : await erasedSince(plan, archive.source)
   if (action === 'complete' && erased.length === 0 && !await lacksSegments(restoring, plan)) {
     return undefined
   }
-  const settings = nextSettings(restoring, plan)
   const begun: Target = continuesRestore(restoring, plan, runEnd) ? { ...target, task: 'restore' } : target
   const planned: PlannedStream = {
     name,
@@ -198,8 +201,21 @@ async function lacksSegments (restoring: Restoring, plan: RecoveryPlan): Promise
   return (await recoverer.missing(await client.openPartition(stream, { signal }), signal)).length > 0
 }
 
+/** Only a recovery's seal removes a retention, so the option comes too late for a stream that is already recovered. */
+function reportKeptRetention ({ options, damage }: Restoring, { name, partOf }: Target, { retention }: Settings): void {
+  if (options.retention === false && retention != null && kindOf(name).backup === 'copy') {
+    damage.add(
+      `${partOf} keeps its retention, because an earlier attempt has restored it without --no-retention. Keep the backup, which has the records that are trimmed meanwhile, and run: catenary stream alter ${partOf} --retention all`
+    )
+  }
+}
+
 /** Returns the settings with which a stream continues. */
-function nextSettings ({ state, options }: Restoring, { name, stream, needs, cut }: RecoveryPlan): Settings {
+function nextSettings ({ state, options }: Restoring, plan: RecoveryPlan): Settings {
+  const { name, stream, needs, cut } = plan
+  if (plan.needs === 'serving') {
+    return namedBySeal(stream, plan.signed.seal.frameBytes)!.descriptor.settings
+  }
   let { settings } = cut.segment.descriptor
   if (options.retention === false && needs === 'signing' && kindOf(name).backup === 'copy') {
     const { retention: _, ...others } = settings

@@ -192,7 +192,7 @@ export interface RestoreReport extends Omit<RestorePlan, 'streams' | 'later'> {
   readonly streams: readonly RestoredStream[]
   /** the names of the streams that this call has restored, and for which {@link PlannedStream.maySkip} is true */
   readonly maySkip: readonly string[]
-  /** why files of the backup or of the archive could not be used */
+  /** why files of the backup or of the archive could not be used, or why a stream has kept its retention */
   readonly damage: readonly string[]
   /** the backup that was made after the recoveries: the number of its run, or why none was made */
   readonly backup?: { readonly run: number } | { readonly omitted: string }
@@ -213,7 +213,7 @@ export interface Restoring {
   readonly signal: AbortSignal
   /** Reports bytes that were read from the backup, and waits until they fit into the rate. */
   readonly onRead: (bytes: number) => Promise<void>
-  /** collects the reasons why files could not be used */
+  /** collects the problems for {@link RestoreReport.damage} */
   readonly damage: Set<string>
   /** collects the segments that stay in the archive */
   readonly archived: Map<StreamId, ArchivedRange>

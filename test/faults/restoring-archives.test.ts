@@ -134,6 +134,7 @@ describe('a cluster with an archive', () => {
     const { segments } = await locked.info()
 
     expect(await failureOf(backup(client, join(home, 'new')))).to.be.instanceOf(StreamUnavailableError)
+      .with.property('message').that.includes('from another backup into the archive')
     expect((await verifyBackup(join(home, 'new'))).holes)
       .to.deep.equal([{ name: 'locked', from: segments[1]!.baseHeight, to: segments[2]!.baseHeight }])
     const copy = (await segmentFilesOf(folder, id))[1]!

@@ -237,6 +237,27 @@ describe('a recorded restore', () => {
     expect((await (await client.openStream('orders')).info()).settings.retention).to.equal(undefined)
   })
 
+  it("tells a group's member that the group isn't restored yet, although its stream is", async () => {
+    await replace()
+    const record = Object.getOwnPropertyDescriptor(Recoverer.prototype, 'record')!
+    Object.defineProperty(Recoverer.prototype, 'record', {
+      async value (this: Recoverer, plan: { readonly name: string }, ...args: unknown[]) {
+        if (plan.name !== 'orders') {
+          throw new InvalidArgumentError('cut')
+        }
+        await Reflect.apply(record.value, this, [plan, ...args])
+      }
+    })
+    try {
+      await restore(client, BACKUP)
+    } finally {
+      Object.defineProperty(Recoverer.prototype, 'record', record)
+    }
+    const { message } = await failureOf((await client.openStream('orders')).group('billing').create())
+
+    expect(message).to.include('orders/groups/billing is not restored yet')
+  })
+
   it('brings back a purged stream with its group at its run, if it is killed at any step', async () => {
     let step = 1
     for (let isKilled = true; isKilled; step++) {

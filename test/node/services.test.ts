@@ -321,6 +321,7 @@ describe('the group service', () => {
       byName: () => ({ stream }) as NamedStream,
       byStream: () => undefined,
       partitionCount: () => 1,
+      awaitsRestore: () => false,
       partitionsOf: () => []
     },
     catalogStream: { catchUp: async () => {} },

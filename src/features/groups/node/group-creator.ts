@@ -7,6 +7,7 @@ import {
   GroupDiffersError,
   InvalidArgumentError,
   NotAllowedError,
+  NotRestoredError,
   StreamRemovedError,
   TailMismatchError
 } from '../../../base/errors.js'
@@ -59,7 +60,7 @@ type NewGroup =
 
 export interface GroupCreatorOptions {
   readonly access: Pick<Access, 'check' | 'demandUndenied'>
-  readonly catalog: Pick<CatalogActor, 'whyGone' | 'byName' | 'byStream' | 'partitionsOf'>
+  readonly catalog: Pick<CatalogActor, 'whyGone' | 'byName' | 'byStream' | 'partitionsOf' | 'awaitsRestore'>
   readonly catalogStream: Pick<CatalogStream, 'catchUp'>
   readonly client: Pick<StreamsOfCluster, 'openPartition'>
   readonly creator: Pick<StreamCreator, 'createGroupStreams'>
@@ -98,7 +99,11 @@ export class GroupCreator {
     if (catalog.byName(group) == null) {
       await this.#createStreams(source, request, peer)
     }
-    const made = await client.openPartition(catalog.byName(group)?.stream ?? group)
+    const named = catalog.byName(group)
+    if (named != null && catalog.awaitsRestore(named.stream)) {
+      throw new NotRestoredError(group)
+    }
+    const made = await client.openPartition(named?.stream ?? group)
 
     const report = await this.#begun(made, source, request)
       .catch(

@@ -228,6 +228,7 @@ describe('the file of a cluster', () => {
     const err = await failure(initCluster(root, { nodes: 1 }))
 
     expect(err).to.have.property('name', 'WrongDirectoryError')
+    expect(err).to.have.property('message').that.includes('Choose an empty directory')
     expect(await readFile(file, 'utf8')).to.equal(before)
   })
 

@@ -118,7 +118,10 @@ export async function initNodes (
   const keys = hasOperatorKey ? [join(dir, OPERATOR_KEY_FILE)] : []
   for (const path of [file, ...folders, ...keys]) {
     if (await exists(path)) {
-      throw new WrongDirectoryError(dir, `${path} already exists; nothing was created or changed`)
+      throw new WrongDirectoryError(
+        dir,
+        `${path} already exists; nothing was created or changed. Choose an empty directory, also to repeat a command that was killed`
+      )
     }
   }
 

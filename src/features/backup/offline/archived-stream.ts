@@ -201,9 +201,13 @@ export class ArchivedStream {
     return stream
   }
 
-  /** the settings in the newest stored descriptor */
+  /** the settings in the newest stored descriptor. The name and the partition's number are those in the genesis */
   get settings (): Settings {
-    return this.#newest.descriptor.settings
+    const { name, partition } = this.#first.descriptor.settings
+    // Anyone can invent a partition, whose seals could then claim that it is the stream itself.
+    const { partition: _, ...newest } = this.#newest.descriptor.settings
+
+    return { ...newest, name, ...partition == null ? {} : { partition } }
   }
 
   /** the height after the last stored record of any kind */
@@ -447,7 +451,13 @@ export class ArchivedStream {
   }
 
   get #kept (): FirstKept {
-    return firstKeptBy(this.#newest.descriptor, this.#newest.segment) ?? { number: 0, id: this.id, height: 0 }
+    const kept = firstKeptBy(this.#newest.descriptor, this.#newest.segment)
+    if (kept == null) {
+      return { number: 0, id: this.id, height: 0 }
+    }
+
+    // A forged seal could state a lower height, so that skipped segments would seem to be verified.
+    return { ...kept, height: Math.max(kept.height, this.#claimed(kept.number).baseHeight) }
   }
 
   async *#read (

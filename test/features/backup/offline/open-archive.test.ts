@@ -30,6 +30,7 @@ import { expectFailure } from '../../archive/expect-failure.js'
 import { upload } from '../../archive/objects.js'
 import { verifySignature } from '../../../chain/examples.js'
 import { keyOf, SignedStream } from '../../../chain/signed-stream.js'
+import { FakeShell } from '../../../cli/support.js'
 import { collect } from '../../../client/support.js'
 import { ManualClock } from '../../../manual-clock.js'
 import type { ObjectStore } from '../../../../src/features/archive/store/object-store.js'
@@ -299,6 +300,29 @@ describe('an archive without a cluster', () => {
       .to.deep.equal([undefined, signed.stream, undefined])
     expect(await verifyProof(await partitions[1]!.prove({ height: 0 }), verifySignature, { stream: signed.stream }))
       .to.include({ name: 'orders/1', isStreamConfirmed: true })
+  })
+
+  it("doesn't take an invented partition for the stream itself, whatever its seals claim", async () => {
+    const settings = { name: 'orders/1', partitions: 2, partition: 1, writers: [], readers: [], admins: [] }
+    const withheld = new SignedStream(undefined, undefined, { partitions: 2 })
+    const invented = new SignedStream(undefined, undefined, settings, { of: withheld.stream, signers: [3, 4, 2] })
+    fill(invented)
+    await invented.seal([3, 4, 2], undefined, [], () => ({ settings: signed.segment.descriptor.settings }))
+    await upload(store, invented, 0)
+    const { code, stdout, stderr } = await new FakeShell().run(`stream verify ${withheld.stream} --archive ${folder}`)
+
+    expect(code).to.equal(1)
+    expect(stdout).to.contain('partition 0 has no objects')
+    expect(stderr).to.contain(`nothing here proves that orders/1 (${invented.stream}) is a partition`)
+  })
+
+  it('reports the height at which it has begun to verify, even if a seal claims a lower one', async () => {
+    const firstKept = { number: 6, id: signed.segment.segment, height: 0 }
+    fill(signed)
+    await signed.seal([0, 1, 2], undefined, [], () => ({ firstKept }))
+    await upload(store, signed, 6)
+
+    expect(await (await open()).verify()).to.deep.include({ from: 126, trimmed: { segments: 6, to: 126 } })
   })
 
   it('rejects seals that the shards have not signed', async () => {

@@ -51,12 +51,14 @@ class Audit:
         self.last, self.partitions = proven.blocks[-1], proven.partitions
 
         for block in proven.blocks:
-            if self.missing.pop(block.hash, None):
+            # The token's segment ties the chain to the genesis, which decides how the records are decoded.
+            if block.hash in self.missing and _token(block).endswith(self.missing[block.hash]):
+                del self.missing[block.hash]
                 self.found.append(block.height)
         blocks = [block for block in proven.blocks if block.is_record]
         if blocks:
             self.last_record = blocks[-1].height
-            self.token = (_id_text(proven.segment) + b"." + _id_text(blocks[-1].hash)).decode()
+            self.token = _token(blocks[-1])
         return [self._describe(block, proven.records.get(block.height)) for block in blocks]
 
     def finish(self):
@@ -104,6 +106,10 @@ class Audit:
         headers = [[name, as_text(value)] for name, value in record.headers]
         content = {"key": as_text(record.key), "headers": headers, "value": as_text(record.value)}
         return place | content | {"author": record.author}
+
+
+def _token(block):
+    return (_id_text(block.segment) + b"." + _id_text(block.hash)).decode()
 
 
 def as_text(data):

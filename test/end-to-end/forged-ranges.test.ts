@@ -116,6 +116,21 @@ describe('a forged range', () => {
       .to.deep.equal([`The file is invalid: it goes on at height ${resumeAt}, instead of 2`])
   })
 
+  it("fails in audit.py if it passes the auditor's chain off as that of an invented partition", async function () {
+    const python = pythonWith(this, 'cryptography')
+    // The genesis decides how the records are decoded, and for which partition their signatures are valid.
+    const settings = { name: 'orders/1', partitions: 2, partition: 1, writers: [], readers: [], admins: [] }
+    const invented = new SignedStream(undefined, undefined, settings, { of: stream.stream, signers: [0, 1, 2] })
+    invented.frames.push(...stream.frames)
+    const link = { genesisBytes: stream.genesisBytes, seals: [], signatures: [] }
+    const has = [`${stream.stream}.${hashToId(kept.receipt.hash)}`]
+    const forged = audit(python, toText(encodeProof(await invented.proof(0, 4, { link }))), stream.stream, has)
+
+    expect(audit(python, toText(encodeProof(await stream.proof(0, 4))), stream.stream, has).code).to.equal(0)
+    expect(forged.code).to.equal(1)
+    expect(forged.report[0]).to.contain(`lack ${has[0]}`)
+  })
+
   describe('of invented survivors, in a stream that is its own companion,', () => {
     /** They claim the heights 0 to 3, and their blocks follow the auditor's record. */
     let survivors: Proof[]

@@ -3,6 +3,7 @@ import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'chai'
 import { encodeProof, LARGE_BLOCK_BYTES_MAX } from '../../src/chain/index.js'
+import { ConfirmedNames } from '../../src/client/routing/confirmed-names.js'
 import { audit, proofsIn } from '../cluster/auditor.js'
 import { eventually } from '../cluster/eventually.js'
 import { mountStore } from '../cluster/memory-directory.js'
@@ -204,6 +205,27 @@ describe('the audit of a range', () => {
         'nothing up to'
       ])
     expect(await refusal(`stream verify parted/1 --has ${ofZero.token}`)).to.contain(`doesn't contain ${ofZero.token}`)
+  })
+
+  it("fails stream verify if the cluster lists the auditor's stream as a partition of its replacement", async () => {
+    const original = await create('original')
+    const [kept] = await append(original, 0, 1) as [AppendResult]
+    const { id } = await create('replacement', { partitions: 2 })
+    const methods = Object.getOwnPropertyDescriptors(ConfirmedNames.prototype)
+    ConfirmedNames.prototype.confirmAll = async () => [id, original.id]
+
+    try {
+      expect(await refusal(`stream verify replacement --has ${kept.token}`))
+        .to.contain(`lists ${original.id} as partition 1`)
+    } finally {
+      Object.defineProperties(ConfirmedNames.prototype, methods)
+    }
+  })
+
+  it('prints the id that stream verify has checked, because a name proves nothing', async () => {
+    const { id } = await create('named')
+
+    expect(await catenary('stream verify named')).to.contain(`the chain begins with the id ${id}\n`)
   })
 
   it("doesn't pass for the whole stream if partitions were added after its last record", async () => {

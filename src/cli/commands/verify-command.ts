@@ -1,5 +1,5 @@
 /** The command `stream verify`, which verifies a stream in the cluster, in an archive or in a published log. */
-import { isHashId, ownNameOf } from '../../chain/index.js'
+import { decodeGenesis, isHashId, ownNameOf } from '../../chain/index.js'
 import { textOption } from '../syntax/arguments.js'
 import { defineCommand } from '../command.js'
 import { archiveOptions, withArchive } from './backup/from-archive.js'
@@ -73,6 +73,7 @@ interface Check {
 }
 
 async function verifyAll (stream: Stream, check: Check, terminal: Terminal, output: Output): Promise<void> {
+  checkPartitions(stream)
   const all = []
   for (const partition of stream.partitions) {
     all.push(await verifyStream(partition, partition.name, check, terminal, output))
@@ -82,6 +83,23 @@ async function verifyAll (stream: Stream, check: Check, terminal: Terminal, outp
     stream.partitions.length > 1 ? { partitions: all.map(({ result }) => result) } : all[0]!.result,
     all.map(({ text }) => text).join('\n\n')
   )
+}
+
+/**
+ * Checks the cluster's list of partitions against their geneses. A forged cluster could otherwise keep the auditor's
+ * tokens in one partition, and serve a rewritten history in its place.
+ */
+function checkPartitions ({ id, name, partitions }: Stream): void {
+  for (const [number, partition] of partitions.entries()) {
+    if (number > 0 && partition.genesis != null) {
+      const { partitionOf, descriptor: { settings } } = decodeGenesis(partition.genesis)
+      if (partitionOf !== id || settings.partition !== number) {
+        throw new Error(
+          `the cluster lists ${partition.id} as partition ${number} of ${name}, but it wasn't created as that partition. Don't trust this cluster's list of partitions`
+        )
+      }
+    }
+  }
 }
 
 /** @throws unless each token was found in one of the partitions */
@@ -190,7 +208,7 @@ async function verifyStream<Result extends VerifyResult> (
         }`
       ]),
     result.genesis
-      ? "the stream's id matches"
+      ? `the chain begins with the id ${result.stream}`
       : "not checked: the stream's id, because no node has the stream's first description",
     isSigned
       ? `${formatCount(certificates, 'certificate')}: each seal is signed by a majority of its segment's copies${

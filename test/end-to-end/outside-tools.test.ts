@@ -71,6 +71,23 @@ describe('a published log, for tools that know nothing of Catenary', () => {
       expect(await readFile(join(shell.cwd, 'order.hash'))).to.deep.equal(bundle.subarray(start, start + 32))
     })
 
+    it(`has ${content} that the commands in the guide save whole, even if the proof hides their beginning (where OpenSSL is installed)`, async function () {
+      needs(this, 'a Unix shell')
+      needs(this, 'OpenSSL')
+      const commands = (await prove()).replace(/^spicy-litetlog .*/m, '')
+      const file = join(shell.cwd, 'order.json.tlog-proof')
+      const longer = (await readFile(file, 'utf8')).replace(
+        /(?<=^extra ).*/m,
+        extra => Buffer.concat([Buffer.from(extra, 'base64'), Buffer.from('{"order":2')]).toString('base64')
+      )
+      await writeFile(file, longer)
+      await writeFile(join(shell.cwd, 'order.json'), '70}')
+
+      expect(await runTool('sh', ['-ec', commands], { cwd: shell.cwd })).to.deep.equal({ code: 0, text: '' })
+      const prefix = content === 'records' ? '\0\0\0' : ''
+      expect(await readFile(join(shell.cwd, 'order.record'), 'utf8')).to.equal(`${prefix}{"order":270}`)
+    })
+
     it(`has ${content} that the commands in the guide verify, unless one character is changed (where spicy-litetlog is installed)`, async function () {
       if (await runTool('spicy-litetlog', ['-h']) == null) {
         lacks(this, 'spicy-litetlog')

@@ -67,6 +67,19 @@ describe('the commands on a recovered stream', () => {
     )
   })
 
+  it('report a published log that declares entries lost which the recovery has kept', async () => {
+    await shell.run('publish orders public --origin example.com/orders --once')
+    await recover()
+    const verifyWith = async (...listed: object[]): Promise<string> => {
+      await writeFile(join(shell.cwd, 'public/recoveries.json'), JSON.stringify(listed))
+      return (await shell.run('stream verify orders --log public')).stdout
+    }
+    const warning = 'not checked: whether the records from height 0 on were rewritten'
+
+    expect(await verifyWith()).to.include('verified the log').and.not.include(warning)
+    expect(await verifyWith({ id: log.stream, index: 0, from: 0, end: 2, resumeAt: 9 })).to.include(warning)
+  })
+
   it('show and replace the recovery keys, and warn if one is revoked', async () => {
     const key = shell.cluster.node(1).peerId
 

@@ -269,7 +269,11 @@ async function verifyPublished (
       ...result.lost > 0
         ? [`${formatCount(result.lost, 'record')} in it could not be compared, because a recovery has cut them off`]
         : [],
-      `its checkpoint is signed by ${result.key}`
+      ...result.unexplainedFrom == null ? [] : [
+        `not checked: whether the records from height ${result.unexplainedFrom} on were rewritten. The log declares their entries lost, although the stream's recovery has cut at a greater height`
+      ],
+      `its checkpoint is signed by ${result.key}`,
+      "not checked: the witnesses' signatures, and whether that is the right key. Compare it with the key that you know"
     ].join('\n')
   )
 }

@@ -7,7 +7,7 @@ import { TileBuilder } from './tiles.js'
 import { heightAfter, indexOf, readRecoveries, spansOf } from './logged-recoveries.js'
 import { partsOf } from '../../client/partitions/partitions.js'
 import { formatCount } from '../../base/format-count.js'
-import type { Height } from '../../chain/index.js'
+import type { Height, Recovery } from '../../chain/index.js'
 import type { Partition } from '../../client/partition.js'
 import type { LogOptions } from './prove-in-log.js'
 import type { LoggedRecovery } from './logged-recoveries.js'
@@ -25,6 +25,12 @@ export interface VerifiedLog {
    * the number of entries that couldn't be compared with their records, because a recovery has cut those records off
    */
   readonly lost: number
+  /**
+   * Only set if the log declares entries lost below the cut of the stream's recovery: the lowest such height. The
+   * records from there on may have been rewritten. The only honest cause is a restore that has replaced an earlier
+   * restore from an older backup.
+   */
+  readonly unexplainedFrom?: Height
 }
 
 /**
@@ -38,12 +44,9 @@ export async function verifyLog (handle: StreamHandle, options: LogOptions): Pro
   const { signal } = options
   const { files, key, checkpoint: { size, root, origin } } = await openLog(options)
   const read = async (path: string): Promise<Uint8Array | undefined> => await files.read(path)
-  const logged = await withUnpublished(
-    stream,
-    (await readRecoveries(files)).filter(({ index }) => index < size),
-    size,
-    signal
-  )
+  const listed = (await readRecoveries(files)).filter(({ index }) => index < size)
+  const recoveries = await stream.recoveries({ signal })
+  const logged = withUnpublished(stream, listed, recoveries, size)
   const spans = spansOf(logged).filter(({ index }) => index < size)
     .map(span => ({ ...span, to: Math.min(span.to, span.from + size - span.index) }))
   const from = Math.min(await stream.heightOf('start', { signal }), spans.at(-1)?.to ?? 0)
@@ -74,14 +77,32 @@ export async function verifyLog (handle: StreamHandle, options: LogOptions): Pro
   if (!bytesEqual(await builder.root(), root)) {
     throw new InvalidLogError(`its entries are not the records of stream ${stream.id}`)
   }
+  const unexplainedFrom = firstUnexplained(logged, recoveries)
 
   return {
     origin,
     key: formatNoteKey(key),
     size,
     from,
-    lost: spans.reduce((lost, span) => lost - (span.to - span.from), size)
+    lost: spans.reduce((lost, span) => lost - (span.to - span.from), size),
+    ...unexplainedFrom == null ? {} : { unexplainedFrom }
   }
+}
+
+/** Returns the lowest height from which the log's list drops entries that no recovery of the stream has cut off. */
+function firstUnexplained (logged: readonly LoggedRecovery[], recoveries: readonly Recovery[]): Height | undefined {
+  const unlisted = recoveries.find(({ id }) => logged.every(each => each.id !== id))
+  let lowestCut = unlisted?.cut ?? Infinity
+  let lowest: Height | undefined
+  // An item is explained by its own recovery, or by a later recovery that has replaced it.
+  for (const { id, from } of [...logged].reverse()) {
+    lowestCut = Math.min(lowestCut, recoveries.find(each => each.id === id)?.cut ?? Infinity)
+    if (from < lowestCut) {
+      lowest = Math.min(lowest ?? from, from)
+    }
+  }
+
+  return lowest
 }
 
 /**
@@ -91,13 +112,12 @@ export async function verifyLog (handle: StreamHandle, options: LogOptions): Pro
  * @throws {InvalidLogError} if the log's list doesn't match the stream's recoveries. The list has to be checked,
  *   because no signature covers it
  */
-async function withUnpublished (
+function withUnpublished (
   stream: Partition,
   logged: readonly LoggedRecovery[],
-  size: number,
-  signal: AbortSignal | undefined
-): Promise<readonly LoggedRecovery[]> {
-  const recoveries = await stream.recoveries({ signal })
+  recoveries: readonly Recovery[],
+  size: number
+): readonly LoggedRecovery[] {
   const isTrue = ({ id, from, end, resumeAt }: LoggedRecovery): boolean =>
     recoveries.some(each => each.id === id && from <= each.cut && each.end === end && each.resumeAt === resumeAt)
   const replaced = logged.slice(1 + logged.findLastIndex(isTrue))

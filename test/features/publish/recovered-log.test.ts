@@ -119,6 +119,7 @@ describe('the published log of a recovered stream', () => {
     expect(await publishWith(second)).to.equal(122)
     await expectProven(second.resumeAt, 112)
     expect(await lost()).to.equal(91)
+    expect(await verifyLog(all.stream, { log })).to.not.have.property('unexplainedFrom')
   })
 
   it('follows a second recovery that cuts off everything since the first', async () => {

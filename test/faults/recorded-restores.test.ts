@@ -5,6 +5,7 @@ import { Recoverer } from '../../src/client/admin/recover.js'
 import { decodeManifest, encodeManifest } from '../../src/features/backup/folder/manifest.js'
 import { backup, listBackupRuns, restore } from '../../src/features/backup/index.js'
 import { collect } from '../client/support.js'
+import { erasedInCluster, leftInCluster } from '../cluster/erasure-reports.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { mountStore } from '../cluster/memory-directory.js'
 import { runCommand, Sink } from '../cluster/run-command.js'
@@ -433,10 +434,48 @@ describe('a recorded restore', () => {
       expect(await failureOf((await cluster.connect()).cluster.archive.forget())).to.be.instanceOf(NotAllowedError)
 
       expect((await runCommand(cluster, ['archive', ...remedy.split(' ')])).code).to.equal(0)
+      if (remedy !== 'forget') {
+        expect((await actionsOfErasure(former)).join()).to.contain('catenary archive discard orders')
+        await runCommand(cluster, ['archive', 'discard', 'orders'])
+      }
       expect(await actionsOfErasure(former)).to.deep.equal([])
       expect(await failureOf(client.cluster.archive.forget())).to.be.instanceOf(InvalidArgumentError)
     })
   }
+
+  it('keeps an erasure open for the cut-off objects of a target whose pipeline is newer than the backup', async () => {
+    await (await client.openStream('closed')).pipe(await client.openStream('orders'), { name: 'copy' })
+    await client.cluster.archive.flush()
+    const former = cluster.file.nodes.map(({ peerId }) => peerId)
+    await replace()
+    await restore(client, BACKUP, WITH_ARCHIVE)
+    expect(await actionsOfErasure(former)).to.deep.equal([
+      'the archive: no erasure reaches the 3 objects that a recovery has cut off. ' +
+      'An operator has to run catenary archive discard orders'
+    ])
+
+    expect((await runCommand(cluster, ['archive', 'discard', 'orders'])).code).to.equal(0)
+    expect(await actionsOfErasure(former)).to.deep.equal([])
+    await cluster.stopNode(0)
+    await cluster.startNode(0)
+    expect((await (await client.openStream('closed')).erasures.report()).state).to.equal('done')
+  })
+
+  it('keeps an erasure in a stream that was created again open, while the archive has the lost stream', async () => {
+    const lost = await client.createStream('newer', { content: 'records' })
+    await append('newer', 'ada')
+    await replace()
+    await restore(client, BACKUP, WITH_ARCHIVE)
+    await runCommand(cluster, ['archive', 'discard', 'orders'])
+    const again = await client.createStream('newer', { content: 'records' })
+    await append('newer', 'ada')
+    await again.eraseKey('key of ada', { delayMs: 0 })
+    expect(leftInCluster(await erasedInCluster(again)).join()).to.contain(`catenary archive discard ${lost.id}`)
+
+    await client.cluster.archive.discard(lost.id)
+    expect(leftInCluster(await erasedInCluster(again))).to.deep.equal([])
+    expect(cluster.filesWith('key of ada')).to.deep.equal([])
+  })
 
   it('keeps an erasure open until the archive has lost the streams that are newer than the backup', async () => {
     const newer = await client.createStream('newer', { content: 'records', partitions: 2 })
@@ -445,6 +484,7 @@ describe('a recorded restore', () => {
     const former = cluster.file.nodes.map(({ peerId }) => peerId)
     await replace()
     await restore(client, BACKUP, WITH_ARCHIVE)
+    await runCommand(cluster, ['archive', 'discard', 'orders'])
     const keys = (): string[] => [...cluster.world.bucket.memory.objects.keys()]
     const kept = keys().filter(key => key.startsWith('streams/') && !key.includes(newer.partitions[1]!.id))
     expect(await actionsOfErasure(former)).to.deep.equal([

@@ -10,8 +10,6 @@ import { describeRetained, THE_STREAM } from '../../../actors/maintenance/data-p
 import { KeyedJob } from '../../../actors/runtime/keyed-job.js'
 import { ArchiveDamagedError } from '../../../base/errors.js'
 import { fromText, kindOf, toText } from '../../../chain/index.js'
-import { partOf } from '../../../cluster/state/catalog-state.js'
-import { members } from '../../../cluster/state/members.js'
 import { policyOf, rankOf, sealedBelow, takeoverMsOf } from './archive-runtime.js'
 import { LATE_MS } from './segment-objects.js'
 import { UnsearchedObjects } from './unsearched-objects.js'
@@ -42,8 +40,8 @@ const RETRY = { firstMs: 500, maxMs: 60 * 60_000 }
  * waits for another node to rewrite an object.
  */
 const WAIT_MAX_MS = 15_000
-/** the maximum number of a stream's objects that are reported as still having erased data */
-const NAMED_MAX = 16
+/** the maximum number of objects or streams that a report names as still having erased data */
+export const NAMED_MAX = 16
 /** what all entries of the archive in the report of an erasure have in common */
 export const ARCHIVE_PLACE = { kind: 'archive', name: 'the archive' } as const
 
@@ -61,8 +59,6 @@ interface Check {
   lockEnds?: LockEnds | undefined
   /** the keys of the objects that a recovery has cut off, and that no operator has discarded yet */
   cutOff?: readonly string[]
-  /** the streams that a restore has lost, and whose objects no operator has discarded yet. They may have copies */
-  lost?: readonly StreamId[]
   /**
    * When the check began, or when it last made progress. Progress means finding another segment whose objects lack the
    * erased data, while it is another node's turn to rewrite them.
@@ -239,21 +235,17 @@ export class ArchiveEraser extends KeyedJob<StreamId> {
     await this.#claim.confirm(signal)
     const cutOff = await this.#cutOffObjects(stream, isSuspect, signal)
     check.cutOff = cutOff.filter(({ version }) => version == null).map(({ key }) => key)
-    const lost = [...this.#isFromBeforeRestore(stream) ? await this.#cutOff.ofLostStreams(signal) : []]
-    check.lost = lost.filter(([, objects]) => objects.some(({ version }) => version == null)).map(([id]) => id)
-    const undiscarded = check.cutOff.length + check.lost.length
-    const deleted = deletedVersions([...cutOff, ...lost.flatMap(([, objects]) => objects)])
-    const discarded = await this.#withoutRemovable(deleted, () => true)
+    const discarded = await this.#withoutRemovable(deletedVersions(cutOff), () => true)
     const own = catalog.isPurged(stream)
       ? await this.#leftOfPurged(stream, signal)
       : [...await this.#unsearched.remove(stream, signal), ...await this.#checkSegments(stream, check)]
     const left = [...own, ...discarded]
     check.left = await this.#locks.unlocked(left, signal)
     check.lockEnds = this.#locks.endsOf(left)
-    check.isStuck ||= left.length + undiscarded > 0 && check.left.every(({ version }) => version != null)
+    check.isStuck ||= left.length + check.cutOff.length > 0 && check.left.every(({ version }) => version != null)
     // The node's journal is wiped too, because it may still have erased data of archived segments whose files this node
     // has deleted.
-    if (left.length + undiscarded > 0 || this.#isOpenHere(stream, check) || !await storage.wipeJournal()) {
+    if (left.length + check.cutOff.length > 0 || this.#isOpenHere(stream, check) || !await storage.wipeJournal()) {
       return 'unfinished'
     }
     await storage.putValue(valueNameOf(stream), fromText(String(check.lastDue + 1)))
@@ -281,13 +273,6 @@ export class ArchiveEraser extends KeyedJob<StreamId> {
     }
 
     return objects.filter(object => !removed.has(object))
-  }
-
-  #isFromBeforeRestore (stream: StreamId): boolean {
-    const { catalog } = this.#runtime
-    const { restoredAt = 0 } = partOf(catalog.state, members)
-
-    return (catalog.byStream(stream)?.height ?? 0) < restoredAt
   }
 
   #isRecoveredHere (stream: StreamId): boolean {
@@ -443,7 +428,7 @@ export class ArchiveEraser extends KeyedJob<StreamId> {
 
 /** Returns the lines of a report for what a check has found so far. */
 function describeCheck (check: Check | undefined): Array<Pick<PlaceEntry, 'state' | 'detail' | 'until'>> {
-  const { left = [], cutOff = [], lost = [], lockEnds } = check ?? {}
+  const { left = [], cutOff = [], lockEnds } = check ?? {}
   const cutOffKeys = new Set(cutOff)
   const others = left.filter(({ key }) => !cutOffKeys.has(key))
   const current = others.filter(({ version }) => version == null)
@@ -458,17 +443,18 @@ function describeCheck (check: Check | undefined): Array<Pick<PlaceEntry, 'state
     lines.push(describeRetained(lockEnds.lastMs * 1000))
   }
   if (cutOff.length > 0) {
-    const detail = `no erasure reaches the ${formatCount(cutOff.length, 'object')} that a recovery has cut off. ` +
-      `An operator has to run catenary archive discard ${THE_STREAM}`
-    lines.push({ state: 'action', detail })
-  }
-  for (const stream of lost.slice(0, NAMED_MAX)) {
-    const detail = 'it has a stream that is newer than the restored backup, and may have copies. ' +
-      `An operator has to run catenary archive discard ${stream}`
-    lines.push({ state: 'action', detail })
+    lines.push(describeCutOff(cutOff.length))
   }
 
   return lines.length > 0 ? lines : [{ state: 'waiting', detail: 'its objects are being checked' }]
+}
+
+/** Returns the line of a report for a stream's cut-off objects. */
+export function describeCutOff (count: number): Pick<PlaceEntry, 'state' | 'detail'> {
+  const detail = `no erasure reaches the ${formatCount(count, 'object')} that a recovery has cut off. ` +
+    `An operator has to run catenary archive discard ${THE_STREAM}`
+
+  return { state: 'action', detail }
 }
 
 function valueNameOf (stream: StreamId): string {

@@ -12,6 +12,7 @@ import { ArchiveWitness } from './archive-witness.js'
 import { Archiver } from './archiver.js'
 import { CutOffObjects } from './cut-off-objects.js'
 import { LocalCopyRemover } from './local-copy-remover.js'
+import { LostHistory } from './lost-history.js'
 import { SegmentObjects } from './segment-objects.js'
 import { kindOf } from '../../../chain/index.js'
 import type { DataPlace, PlaceEntry } from '../../../actors/maintenance/data-place.js'
@@ -53,6 +54,7 @@ interface Parts {
   readonly sweeper: ArchiveSweeper
   readonly eraser: ArchiveEraser
   readonly cutOff: CutOffObjects
+  readonly lostHistory: LostHistory
 }
 
 export class NodeArchive implements DataPlace {
@@ -85,10 +87,11 @@ export class NodeArchive implements DataPlace {
     const sweeper = new ArchiveSweeper(runtime, store, claim, objects)
     const cutOff = new CutOffObjects(runtime, store, objects, sweeper)
     const eraser = new ArchiveEraser(runtime, store, claim, objects, sweeper, cutOff)
+    const lostHistory = new LostHistory(runtime, store, claim, objects, cutOff)
     const archiver = new Archiver(runtime, objects)
-    this.#parts = { claim, objects, archiver, sweeper, eraser, cutOff }
+    this.#parts = { claim, objects, archiver, sweeper, eraser, cutOff, lostHistory }
     this.#jobs.push(archiver, new ArchiveWitness(runtime, objects))
-    this.#jobs.push(new LocalCopyRemover(runtime, claim, objects), sweeper, eraser)
+    this.#jobs.push(new LocalCopyRemover(runtime, claim, objects), sweeper, eraser, lostHistory)
   }
 
   start (): void {
@@ -106,7 +109,9 @@ export class NodeArchive implements DataPlace {
 
   /** Returns the archive's entries in the reports of erasures; none if the cluster has never had an archive. */
   async entries (): Promise<PlaceEntry[]> {
-    const left = await this.#parts?.eraser.entries() ?? this.#unreachable()
+    const left = this.#parts == null
+      ? this.#unreachable()
+      : [...await this.#parts.eraser.entries(), ...await this.#parts.lostHistory.entries()]
     const done = { ...ARCHIVE_PLACE, state: 'done', detail: 'no object has the data' } as const
 
     return this.#runtime.catalog.archive.claims.length === 0 ? left : [...left, done]
@@ -175,7 +180,7 @@ export class NodeArchive implements DataPlace {
    * Deletes up to `LEFT_MAX` objects of a partition that a recovery or a restore has cut off, and returns their keys.
    */
   async discard ({ stream, dryRun }: DiscardCutOffRequest): Promise<string[]> {
-    const { claim, cutOff, eraser } = this.#neededParts
+    const { claim, cutOff, eraser, lostHistory } = this.#neededParts
     const { catalogStream, segments } = this.#runtime
     const { signal } = this.#stop
     await claim.confirm(signal)
@@ -188,6 +193,7 @@ export class NodeArchive implements DataPlace {
     if (!dryRun) {
       await cutOff.discard(stream, keys, signal)
       eraser.recheck()
+      lostHistory.recheck()
     }
 
     return keys

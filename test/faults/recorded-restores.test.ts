@@ -443,6 +443,28 @@ describe('a recorded restore', () => {
     })
   }
 
+  it('erases in a former archive that is taken over after the erasure was applied to another one', async () => {
+    const useArchive = async (memory: MemoryStore, takeOver: boolean): Promise<void> => {
+      await cluster.stopNode(0)
+      cluster.world.bucket.memory = memory
+      await cluster.startNode(0)
+      await client.cluster.archive.enable({ takeOver })
+    }
+    const former = cluster.world.bucket.memory
+    await replace()
+    await restore(client, BACKUP)
+    await useArchive(cluster.world.bucket.newMemory(), false)
+    const orders = await client.openStream('orders')
+    await orders.eraseKey('key of three', { delayMs: 0 })
+    expect(leftInCluster(await erasedInCluster(orders))).to.deep.equal([])
+
+    await useArchive(former, true)
+    expect(leftInCluster(await erasedInCluster(orders)).join()).to.contain('discard orders')
+    await client.cluster.archive.discard(orders.id)
+    expect(leftInCluster(await erasedInCluster(orders))).to.deep.equal([])
+    expect(cluster.filesWith('key of three')).to.deep.equal([])
+  })
+
   it('keeps an erasure open for the cut-off objects of a target whose pipeline is newer than the backup', async () => {
     await (await client.openStream('closed')).pipe(await client.openStream('orders'), { name: 'copy' })
     await client.cluster.archive.flush()

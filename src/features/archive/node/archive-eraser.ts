@@ -248,7 +248,7 @@ export class ArchiveEraser extends KeyedJob<StreamId> {
     if (left.length + check.cutOff.length > 0 || this.#isOpenHere(stream, check) || !await storage.wipeJournal()) {
       return 'unfinished'
     }
-    await storage.putValue(valueNameOf(stream), fromText(String(check.lastDue + 1)))
+    await saveCheck(this.#runtime, valueNameOf(stream), String(check.lastDue + 1))
     this.#checkedTo.set(stream, check.lastDue + 1)
     this.#checks.delete(stream)
 
@@ -447,6 +447,16 @@ function describeCheck (check: Check | undefined): Array<Pick<PlaceEntry, 'state
   }
 
   return lines.length > 0 ? lines : [{ state: 'waiting', detail: 'its objects are being checked' }]
+}
+
+/**
+ * Stores the result of a finished check, so that a restart doesn't repeat that check. Nothing is stored while the
+ * cluster has a former archive, because the node may be restarted to take that archive over, which no check has seen.
+ */
+export async function saveCheck ({ catalog, storage }: ArchiveRuntime, name: string, result: string): Promise<void> {
+  if (catalog.archive.formerArchives === 0) {
+    await storage.putValue(name, fromText(result))
+  }
 }
 
 /** Returns the line of a report for a stream's cut-off objects. */

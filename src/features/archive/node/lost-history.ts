@@ -3,12 +3,12 @@
  * pipelines and groups that began after its backup, so the lost records of any stream may be copies of a person's.
  */
 import { deletedVersions } from '../store/retained.js'
-import { ARCHIVE_PLACE, describeCutOff, NAMED_MAX } from './archive-eraser.js'
+import { ARCHIVE_PLACE, describeCutOff, NAMED_MAX, saveCheck } from './archive-eraser.js'
 import { ObjectLocks } from './object-locks.js'
 import { describeRetained } from '../../../actors/maintenance/data-place.js'
 import { KeyedJob } from '../../../actors/runtime/keyed-job.js'
 import { groupBy } from '../../../base/group-by.js'
-import { fromText, kindOf } from '../../../chain/index.js'
+import { kindOf } from '../../../chain/index.js'
 import { partOf } from '../../../cluster/state/catalog-state.js'
 import { members } from '../../../cluster/state/members.js'
 import type { DataPlace, PlaceEntry } from '../../../actors/maintenance/data-place.js'
@@ -126,7 +126,6 @@ export class LostHistory extends KeyedJob<StreamId> implements DataPlace {
   }
 
   protected async work (stream: StreamId, signal: AbortSignal): Promise<WorkOutcome> {
-    const { storage } = this.#runtime
     await this.#claim.confirm(signal)
     const byWhole = await this.#objectsOf(stream, signal)
     const undiscarded = new Map<StreamId, number>()
@@ -142,7 +141,7 @@ export class LostHistory extends KeyedJob<StreamId> implements DataPlace {
       this.#found.set(stream, { undiscarded, isRefused, lockEnds: this.#locks.endsOf(versions) })
       return 'unfinished'
     }
-    await storage.putValue(valueNameOf(stream), fromText('clean'))
+    await saveCheck(this.#runtime, valueNameOf(stream), 'clean')
     this.#isClean.set(stream, true)
     this.#found.delete(stream)
 

@@ -2,6 +2,7 @@
 import { expect } from 'chai'
 import { InvalidArgumentError, InvalidBackupError, NotAllowedError } from '../../src/base/errors.js'
 import { Recoverer } from '../../src/client/admin/recover.js'
+import { BackupFolder } from '../../src/features/backup/folder/backup-folder.js'
 import { decodeManifest, encodeManifest } from '../../src/features/backup/folder/manifest.js'
 import { backup, listBackupRuns, restore } from '../../src/features/backup/index.js'
 import { collect } from '../client/support.js'
@@ -11,6 +12,7 @@ import { mountStore } from '../cluster/memory-directory.js'
 import { runCommand, Sink } from '../cluster/run-command.js'
 import { RunningStandby } from '../cluster/running-standby.js'
 import { VirtualCluster } from '../cluster/virtual-cluster.js'
+import { patch } from '../simulation/patch.js'
 import type { Client } from '../../src/api/surface.js'
 import type { RestoreOptions, RestoreReport } from '../../src/features/backup/index.js'
 import type { MemoryStore } from '../features/archive/memory-store.js'
@@ -519,6 +521,27 @@ describe('a recorded restore', () => {
     expect(keys().filter(key => key.includes(newer.partitions[1]!.id))).to.deep.equal([])
     const { id } = await client.openStream('orders')
     expect(keys()).to.include.members(kept.filter(key => key.includes(id)))
+  })
+
+  it('deletes the records that only an interrupted run has copied, because they may be unknown copies', async () => {
+    const copy = 'a copy about ada'
+    const isInBackup = (): boolean => [...store.objects.values()].some(({ data }) => Buffer.from(data).includes(copy))
+    await (await client.openStream('orders')).append({ value: 'six' })
+    await backup(client, BACKUP)
+    await (await client.openStream('orders')).append({ value: copy })
+    const undo = patch(BackupFolder.prototype, 'writeManifest', () => async () => {
+      throw new Error('killed')
+    })
+    await failureOf(backup(client, BACKUP)).finally(undo)
+    expect(isInBackup()).to.equal(true)
+    await replace()
+    await restore(client, BACKUP)
+    await backup(client, BACKUP)
+    expect(isInBackup()).to.equal(false)
+
+    await replace(3)
+    await restore(client, BACKUP)
+    expect(await textsOf('orders')).to.deep.equal(['one', 'two', 'three', 'four', 'five', 'six'])
   })
 
   it('prints such a command for a run that ends with a recovery', async () => {

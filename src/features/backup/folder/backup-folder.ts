@@ -38,7 +38,7 @@ import type { ObjectStore } from '../../archive/store/object-store.js'
 import type { CertifiedSeal, SegmentId, StreamId, VerifySignature } from '../../../chain/index.js'
 import type { OpenProof } from '../../../protocols/open/service.js'
 import type { BackedUpStream, Manifest } from './manifest.js'
-import type { SegmentPlace } from './stream-files.js'
+import type { OpenPart, SegmentPlace } from './stream-files.js'
 
 const CATALOG_KEY = 'catalog.state'
 const ID_KEY = 'backup.id'
@@ -189,8 +189,14 @@ export class BackupFolder {
       return await neededObjects(this.store, stream, files, last == null ? undefined : seals?.before(last))
     })
 
+    // An interrupted run may have copied records that a restore has cut off since. No later run can use these parts.
+    const isCutOff = ({ number, timeline, from }: OpenPart): boolean =>
+      timeline !== timelineOf(kept.at(-1)!, number) &&
+      !kept.some(stream => timeline === timelineOf(stream, number) && from < stream.end)
+
     return [
       ...files.unfinished,
+      ...files.parts.filter(isCutOff),
       ...files.objects.filter(object => !needs.some(isNeeded => isNeeded(object))),
       ...files.parts.filter(({ from }) => hasGaps && !kept.some(stream => stream.from <= from && from < stream.end)),
       ...[...files.parts, ...files.openProofs].filter(({ number, timeline }) =>

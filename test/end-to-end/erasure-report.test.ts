@@ -610,6 +610,23 @@ describe('the report of an erasure', function () {
     expect(ofArchive).to.deep.include(['kept', true]).and.not.deep.include(['action', false])
   })
 
+  it('asks an operator to enable a disabled archive that has the data', async () => {
+    await cluster.stop()
+    cluster = await VirtualCluster.start(1, { closed: true, hasArchive: true })
+    client = await cluster.operator()
+    await client.cluster.archive.enable()
+    orders = await create('orders')
+    await orders.append({ key: 'ada', value: SECRET })
+    await client.cluster.archive.flush()
+    await client.cluster.archive.disable()
+    await orders.eraseKey('ada', NOW)
+    expect(leftInCluster(await erasedInCluster(orders)).join()).to.contain('catenary archive enable')
+
+    await client.cluster.archive.enable()
+    await orders.erasures.gone()
+    expect(cluster.filesWith(SECRET)).to.deep.equal([])
+  })
+
   it("isn't done for a reference that no erasure has", async () => {
     const [{ height } = { height: 0 }] = await orders.eraseKey('ada', { reference: 'T-8' })
     await orders.erasures.cancel(height)

@@ -128,7 +128,9 @@ export class ArchiveEraser extends KeyedJob<StreamId> {
       const check = this.#checks.get(stream)
       const place = { ...ARCHIVE_PLACE, stream, since: this.#checkedTo.get(stream) ?? 0 }
 
-      return describeCheck(check?.lastDue === lastDue ? check : undefined).map(found => ({ ...place, ...found }))
+      const lines = describeCheck(check?.lastDue === lastDue ? check : undefined, this.#runtime.catalog.archive.enabled)
+
+      return lines.map(found => ({ ...place, ...found }))
     })
   }
 
@@ -427,13 +429,19 @@ export class ArchiveEraser extends KeyedJob<StreamId> {
 }
 
 /** Returns the lines of a report for what a check has found so far. */
-function describeCheck (check: Check | undefined): Array<Pick<PlaceEntry, 'state' | 'detail' | 'until'>> {
+function describeCheck (
+  check: Check | undefined,
+  isEnabled: boolean
+): Array<Pick<PlaceEntry, 'state' | 'detail' | 'until'>> {
   const { left = [], cutOff = [], lockEnds } = check ?? {}
   const cutOffKeys = new Set(cutOff)
   const others = left.filter(({ key }) => !cutOffKeys.has(key))
   const current = others.filter(({ version }) => version == null)
   const lines: ReturnType<typeof describeCheck> = []
-  if (current.length > 0) {
+  if (others.length > 0 && !isEnabled) {
+    const detail = 'it has the data, and is disabled. An operator has to run catenary archive enable'
+    lines.push({ state: 'action', detail })
+  } else if (current.length > 0) {
     const names = current.slice(0, NAMED_MAX).map(({ key }) => key.split('/').at(-1))
     lines.push({ state: 'waiting', detail: `these objects still have the data: ${names.join(', ')}` })
   } else if (others.length > 0) {

@@ -8,7 +8,7 @@
  * - `spared`: the records of other people stay readable.
  */
 import { CatenaryError, TrimmedError } from '../../../src/base/errors.js'
-import { describePlace, reportLines, toText } from '../../../src/chain/index.js'
+import { describePlace, isHashId, reportLines, toText } from '../../../src/chain/index.js'
 import { random, randomInteger } from '../../../src/replication/random.js'
 import { collect } from '../../cluster/keyed-records.js'
 import { runCommand } from '../../cluster/run-command.js'
@@ -283,16 +283,18 @@ export class ErasureSimulation {
       await runCommand(cluster, ['stream', 'erase', argument, ...options])
       return
     }
-    const stream = await client.openStream(argument)
     if (command === 'archive discard') {
+      // A stream that a restore has lost is named by its id, and can't be opened.
+      const id = isHashId(argument) ? argument : (await client.openStream(argument)).id
       // The command fails if the bucket keeps versions. The next report has to say why.
-      await client.cluster.archive.discard(stream.id).catch((err: Error) => {
+      await client.cluster.archive.discard(id).catch((err: Error) => {
         if (!err.message.includes('it keeps a version')) {
           throw err
         }
       })
       return
     }
+    const stream = await client.openStream(argument)
     if (stream.settings.erasable !== true) {
       await stream.trim({ before: 'end' })
       this.#readable.delete(stream.name)

@@ -33,6 +33,7 @@ import type { ShardRecord } from '../../storage/segment-store.js'
 import type { CopiedStream } from './copy/copy-stream.js'
 import type { DataDirectory, DataSource } from './sources/data-source.js'
 import type { BackedUpStream, BackupHole, Manifest } from './folder/manifest.js'
+import type { FolderLock } from './folder/folder-lock.js'
 import type { SalvageContext } from './copy/salvage-stream.js'
 import type { CatalogState } from '../../cluster/state/catalog-state.js'
 
@@ -105,7 +106,7 @@ export async function backupFromData (
     const lock = await lockFolder(folder.store)
     const stop = new AnySignal(signal, lock.lost)
     try {
-      return await addRun(folder, nodes, stop.signal, async () => await lock.renew())
+      return await addRun(folder.under(lock), nodes, stop.signal, lock)
     } finally {
       stop.release()
       await lock.release()
@@ -148,7 +149,7 @@ async function addRun (
   folder: BackupFolder,
   nodes: readonly DataDirectory[],
   signal: AbortSignal,
-  renewLock: () => Promise<void>
+  lock: FolderLock
 ): Promise<FromDataReport> {
   const { cluster } = folder
   const last = (await folder.runs()).at(-1)
@@ -182,7 +183,7 @@ async function addRun (
 
   const manifest: Manifest = {
     version: BACKUP_VERSION,
-    run: (last ?? 0) + 1,
+    run: lock.runAfter(last),
     cluster,
     moment: new Date(momentMs).toISOString(),
     finished: new Date(systemClock.nowMicros() / 1000).toISOString(),
@@ -192,8 +193,7 @@ async function addRun (
     ...missing.length === 0 ? {} : { missing: missing.map(({ name }) => name).sort() },
     ...hasCoordinators(state) ? { torn: 'it is from the files of stopped nodes' } : {}
   }
-  await renewLock()
-  await folder.writeManifest(manifest)
+  await lock.addRun(manifest.run, async () => await folder.writeManifest(manifest))
   await eraseDue(folder, state, first)
   const followed = await Promise.all(
     nodes.map(async ({ storage }) => (await CatalogStore.load(storage, genesisBytes, verifySignature)).state.end)

@@ -37,6 +37,7 @@ import type { SegmentObject } from '../../archive/store/layout.js'
 import type { ObjectStore } from '../../archive/store/object-store.js'
 import type { CertifiedSeal, SegmentId, StreamId, VerifySignature } from '../../../chain/index.js'
 import type { OpenProof } from '../../../protocols/open/service.js'
+import type { FolderLock } from './folder-lock.js'
 import type { BackedUpStream, Manifest } from './manifest.js'
 import type { OpenPart, SegmentPlace } from './stream-files.js'
 
@@ -53,8 +54,8 @@ export class BackupFolder {
   /** verifies signatures, and also accepts recoveries that are signed by the keys that the caller trusts */
   readonly verify: VerifySignature
 
-  private constructor (store: ObjectStore, cluster: StreamId, trustKeys: readonly string[] | undefined) {
-    this.verify = trusting(verifySignature, trustKeys)
+  private constructor (store: ObjectStore, cluster: StreamId, verify: VerifySignature) {
+    this.verify = verify
     this.store = store
     this.cluster = cluster
   }
@@ -66,7 +67,7 @@ export class BackupFolder {
       throw err instanceof InvalidArgumentError ? new InvalidBackupError(err.message, { cause: err }) : err
     })
 
-    return new BackupFolder(store, cluster, trustKeys)
+    return new BackupFolder(store, cluster, trusting(verifySignature, trustKeys))
   }
 
   /** Opens the backup of this cluster, or creates one in an empty location. @throws {InvalidArgumentError} */
@@ -78,7 +79,12 @@ export class BackupFolder {
     const store = typeof location === 'string' ? openStore(location) : location
     await createMarker(store, { format: 'backup', cluster })
 
-    return new BackupFolder(store, cluster, trustKeys)
+    return new BackupFolder(store, cluster, trusting(verifySignature, trustKeys))
+  }
+
+  /** Returns this backup for the holder of its lock. The result changes no file once that lock is lost. */
+  under (lock: FolderLock): BackupFolder {
+    return new BackupFolder(lock.store, this.cluster, this.verify)
   }
 
   /** the backup's directory or URL */

@@ -180,8 +180,9 @@ class StandbyLoop {
       onStatus?.({ moment: this.#moment })
     }
     const cluster = await clusterWithRights(client, BACKUP_RIGHTS, 'back up', signal)
-    const folder = await BackupFolder.claim(store, cluster, client.trustKeys)
+    const claimed = await BackupFolder.claim(store, cluster, client.trustKeys)
     this.#lock ??= await lockFolder(store)
+    const folder = claimed.under(this.#lock)
     const onRun = (written: StandbyRun, moment: Date | undefined): void => {
       this.#moment = moment
       onStatus?.({ moment, written })

@@ -1,5 +1,6 @@
 import { isComplete } from '../folder/manifest.js'
 import type { BackupFolder } from '../folder/backup-folder.js'
+import type { FolderLock } from '../folder/folder-lock.js'
 import type { Manifest } from '../folder/manifest.js'
 
 type LightRun = Pick<Manifest, 'run' | 'missing'> & { readonly isComplete: boolean }
@@ -21,7 +22,7 @@ export class LightRuns {
   }
 
   /** Takes over the light runs that an earlier process has left after the last full run. */
-  static async open (folder: BackupFolder): Promise<LightRuns> {
+  static async open (folder: BackupFolder, lock: FolderLock): Promise<LightRuns> {
     const numbers = await folder.runs()
     const runs: LightRun[] = []
     for (const run of numbers.toReversed()) {
@@ -32,7 +33,7 @@ export class LightRuns {
       runs.push(lightRunOf(manifest))
     }
 
-    return new LightRuns(folder, (numbers.at(-1) ?? 0) + 1, runs)
+    return new LightRuns(folder, lock.runAfter(numbers.at(-1)), runs)
   }
 
   /** Finds out whether a failed write has taken effect. Call it before `next` is used. */

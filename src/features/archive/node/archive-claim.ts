@@ -14,7 +14,7 @@ import type { ArchiveRuntime } from './archive-runtime.js'
 
 const CLAIMS = 'claims/'
 const RENEW_EVERY_MS = 60 * 60_000
-/** how long a valid result of listing the claims is reused before they are listed again, in ms */
+/** how long a valid result of listing the claims is reused for reads and writes, in ms. Deletions list them again */
 const LISTED_FOR_MS = 10_000
 /**
  * how long the bucket's lifecycle rules are cached, in ms. That is safe, because a bucket applies new rules only after
@@ -93,11 +93,26 @@ export class ArchiveClaim {
   }
 
   /**
-   * Checks the claim like `confirm`, and also throws if the archive is disabled. Call this before writing or deleting
-   * an object.
+   * Checks the claim like `confirm`, and also throws if the archive is disabled. Call this before writing an object.
    */
   async confirmWritable (signal: AbortSignal): Promise<void> {
     await this.confirm(signal)
+    this.#checkEnabled()
+  }
+
+  /**
+   * Like `confirmWritable`, but never relies on an earlier listing. Call this before deleting an object, which a
+   * cluster that has taken the archive over a moment ago may need.
+   */
+  async confirmDeletable (signal: AbortSignal): Promise<void> {
+    const { problem } = await this.check(signal)
+    if (problem != null) {
+      throw new ArchiveUnavailableError(this.#store.location, problem)
+    }
+    this.#checkEnabled()
+  }
+
+  #checkEnabled (): void {
     if (!this.#runtime.catalog.archive.enabled) {
       throw new ArchiveUnavailableError(this.#store.location, 'it is disabled. Run: catenary archive enable')
     }

@@ -138,6 +138,7 @@ export class ArchiveEvidence {
 
   async #removeAll (files: readonly StatementFile[], signal: AbortSignal): Promise<void> {
     for (const { key } of files) {
+      await this.#claim.confirmDeletable(signal)
       await this.#store.remove(key, { signal })
     }
   }

@@ -386,7 +386,7 @@ export class ArchiveSweeper extends KeyedJob<string> {
       const { objects, pages, others } = await listStream(this.#store, stream, { versions: true, signal })
       const listed = [...objects, ...pages, ...others.filter(({ key }) => isTemporary(key) || isEvidence(key))]
       for (const key of new Set(listed.map(({ key }) => key))) {
-        await this.#claim.confirmWritable(signal)
+        await this.#claim.confirmDeletable(signal)
         // The stream may have been restored from a backup meanwhile.
         if (this.isPurged(stream)) {
           await this.#store.remove(key, { signal })

@@ -229,7 +229,7 @@ export class SegmentObjects {
   }
 
   async remove (key: string): Promise<Removal> {
-    await this.#claim.confirmWritable(this.#signal)
+    await this.#claim.confirmDeletable(this.#signal)
 
     return await this.#store.remove(key, { signal: this.#signal })
   }

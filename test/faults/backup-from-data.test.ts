@@ -6,7 +6,7 @@ import { BackupFolder } from '../../src/features/backup/folder/backup-folder.js'
 import { backupFromData } from '../../src/features/backup/from-data.js'
 import { backup, restore, verifyBackup } from '../../src/features/backup/index.js'
 import { openArchive } from '../../src/features/backup/offline/index.js'
-import { DirectoryLockedError, WrongDirectoryError } from '../../src/base/errors.js'
+import { DirectoryLockedError, InvalidBackupError, WrongDirectoryError } from '../../src/base/errors.js'
 import { verifyProof } from '../../src/chain/index.js'
 import { OPERATOR_KEY_FILE } from '../../src/transport/keys.js'
 import { verifySignature } from '../../src/transport/signatures.js'
@@ -101,6 +101,27 @@ describe('a backup from the files of stopped nodes', () => {
     await verifyProof(await stream.prove({ height: 0 }), verifySignature)
     expect((await failureOf(verifyProof(await stream.prove({ height: 1 }), verifySignature))).name)
       .to.equal('RecoveryNotAcceptedError')
+  })
+
+  it('refuses the former nodes for a backup that a restored cluster has taken over', async () => {
+    const old = await LocalCluster.start(1)
+    clusters.push(old)
+    const client = await old.operator()
+    const orders = await client.createStream('orders', { content: 'bytes' })
+    await orders.append('backed up')
+    await backup(client, folder)
+    await orders.append('only on the disk')
+    await stopAll(old)
+    await restored(old)
+
+    const refusal = await failureOf(backupFromData(folder, [old.data(0)], { signal }))
+    expect(refusal).to.be.instanceOf(InvalidBackupError)
+    expect(await (await BackupFolder.open(folder)).runs()).to.deep.equal([1, 2])
+    expect(await backupFromData(join(root, 'lost'), [old.data(0)], { signal })).to.include({ run: 1, streams: 1 })
+
+    const successor = clusters.at(-1)!
+    await stopAll(successor)
+    expect(await backupFromData(folder, [successor.data(0)], { signal })).to.include({ run: 3, streams: 1 })
   })
 
   it('is only read beyond its signed blocks on request, and never ends early without an error', async () => {

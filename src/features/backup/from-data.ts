@@ -6,6 +6,7 @@ import {
   ArchiveUnavailableError,
   CatenaryError,
   InvalidArgumentError,
+  InvalidBackupError,
   StorageError,
   WrongDirectoryError
 } from '../../base/errors.js'
@@ -178,6 +179,7 @@ async function addRun (
   // All erasures are applied, from the beginning of the catalog on, because a stopped node may still have data whose
   // erasure was already due at an earlier run.
   const state = await backedUpState(folder, catalog, first, signal)
+  const followed = await followedCatalogEnd(nodes, state)
 
   const { streams, missing } = await salvageAll(nodes, state, salvage, context)
 
@@ -195,9 +197,6 @@ async function addRun (
   }
   await lock.addRun(manifest.run, async () => await folder.writeManifest(manifest))
   await eraseDue(folder, state, first)
-  const followed = await Promise.all(
-    nodes.map(async ({ storage }) => (await CatalogStore.load(storage, genesisBytes, verifySignature)).state.end)
-  )
 
   return {
     run: manifest.run,
@@ -210,9 +209,30 @@ async function addRun (
     archived: streams.filter(({ id, holes }) => holes != null && archivedBelowIn(state, id) > 0).map((
       { name }
     ) => name),
-    isCatalogBehind: Math.max(...followed) > state.end,
+    isCatalogBehind: followed > state.end,
     isTorn: manifest.torn != null
   }
+}
+
+/**
+ * Returns the greatest height up to which one of the nodes has applied the catalog.
+ *
+ * @throws {InvalidBackupError} if a restore lies between a node and the salvaged catalog. The run would continue the
+ *   restored history, and so would have none of that node's later blocks
+ */
+async function followedCatalogEnd (nodes: readonly DataDirectory[], salvaged: CatalogState): Promise<number> {
+  let end = 0
+  for (const { path, storage } of nodes) {
+    const { state } = await CatalogStore.load(storage, salvaged.genesisBytes, verifySignature)
+    if (partOf(state, members).restoredAt !== partOf(salvaged, members).restoredAt) {
+      throw new InvalidBackupError(
+        `no run was added, because the cluster was restored, and ${path} belongs to other nodes than the run would continue. To save the records of these nodes, back them up to a new directory`
+      )
+    }
+    end = Math.max(end, state.end)
+  }
+
+  return end
 }
 
 /** Returns the directories of the cells that the catalog lists for these nodes, and that weren't read. */

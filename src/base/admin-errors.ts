@@ -91,7 +91,7 @@ export class NodeLossError extends CatenaryError {
     super(
       `Removing ${node} would permanently lose ${formatCount(count, 'segment')}: ${segments.join('; ')}${
         count > segments.length ? '; …' : ''
-      }. To accept the loss, pass acceptLoss (--accept-loss)`
+      }. To accept the loss, pass acceptLoss (--accept-loss). First make sure that the node is stopped, because nodes that are only disconnected can keep acknowledging writes`
     )
   }
 }

@@ -67,7 +67,7 @@ describe("the catalog's state of the archive", () => {
     apply(state, ...ids.map((id, index) => signed(index % 2 === 0 ? NODE : OPERATOR, { archiveClaimed: { id } })))
 
     expect(partOf(decodeState(encodeState(state)), archive))
-      .to.deep.equal({ enabled: false, keepLocalMs: 0, claims: ids.slice(1), claimedAt: START })
+      .to.deep.equal({ enabled: false, keepLocalMs: 0, claims: ids.slice(1), claimedAt: START, formerArchives: 0 })
   })
 
   it('ignores segments that a client records, of unknown streams, with a lower number, or while it is disabled', () => {

@@ -255,8 +255,10 @@ describe('the files of segments in a backup', () => {
     let runs: BackedUpStream[]
 
     beforeEach(async () => {
-      const runAt = (receipt: Certificate): BackedUpStream =>
-        ({ id: chain.stream, firstSegment: 0, receipt: toBase64(encodeCertificate(receipt)) }) as BackedUpStream
+      const runAt = (receipt: Certificate): BackedUpStream => {
+        const { stream: id, end } = chain
+        return { id, firstSegment: 0, end, receipt: toBase64(encodeCertificate(receipt)) } as BackedUpStream
+      }
       kept = append()
       runs = [runAt(await chain.receipt())]
       append()

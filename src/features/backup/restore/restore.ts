@@ -47,7 +47,7 @@ const RESTORE_OPTIONS = new Options(
     run: whole(1).notUndefined('let the restore choose the run'),
     streams: listOf(text(STREAM_NAME_BYTES_MAX)).notUndefined('restore all streams'),
     archive: text(LOCATION_LENGTH_MAX),
-    checkArchive: flag.or(true),
+    checkArchive: flag.notUndefined('check the archive'),
     onArchiveCheck: callback<(segments: number) => void>(),
     takeOver: flag,
     acceptErased: flag,
@@ -132,7 +132,7 @@ export async function restore (
   }
   const report = await carryOut(restoring, targets, progress)
   const backup = await backUpAgain(restoring, report, directory)
-  if (options.checkArchive) {
+  if (options.checkArchive !== false) {
     await checkArchived(restoring)
   }
 

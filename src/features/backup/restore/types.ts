@@ -34,7 +34,7 @@ export interface RestoreOptions {
    *
    * @default true
    */
-  readonly checkArchive?: boolean | undefined
+  readonly checkArchive?: boolean
   /** Is called with the number of these segments, before they are read. The restore is otherwise finished by then. */
   readonly onArchiveCheck?: ((segments: number) => void) | undefined
   /**

@@ -775,7 +775,7 @@ describe('the report of an erasure', function () {
       expect(await filesWith(newer, SECRET)).to.have.length(2)
       const later = await create('later')
       await later.erase([await later.append({ value: 'newer than the restore' })], NOW)
-      expect((await linesOf(later)).join()).not.to.contain('unlisted')
+      expect((await linesOf(later)).join()).to.contain('unlisted')
       expect(await failureOf((await cluster.connect()).cluster.forget('unlisted'))).to.be.instanceOf(NotAllowedError)
       expect((await failureOf(backup(client, newer))).message).to.contain('the cluster has lost records of the catalog')
 

@@ -173,8 +173,9 @@ describe('a cluster that is restored from a backup', () => {
     await people.erase([(await people.append('a record')).token], { delayMs: 0 })
     const former = old.file.nodes[0]!.peerId
 
-    expect(JSON.stringify(await erasedInCluster(people)), 'the stream is newer than the restore').not.to.include(former)
+    expect(JSON.stringify(await erasedInCluster(people)), 'the stream may have lost records').to.include(former)
     await client.cluster.forget(former)
+    expect(JSON.stringify(await erasedInCluster(people))).not.to.include(former)
   })
 
   it('tells a client that knows a lost segment of the catalog which recovery has cut it off', async () => {

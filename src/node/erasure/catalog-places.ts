@@ -233,7 +233,10 @@ const FORMER_ARCHIVE: PlaceEntry = {
     'versions and run catenary archive forget'
 }
 
-/** The data directories of removed nodes, in which nothing is erased, and the places that a restore has forgotten. */
+/**
+ * The data directories of removed nodes, in which nothing is erased, and the places that a restore has forgotten. They
+ * concern all streams, because a newer stream may have been filled with the records of one that was lost.
+ */
 export class FormerNodes implements DataPlace {
   readonly #options: CatalogPlacesOptions
 
@@ -241,14 +244,11 @@ export class FormerNodes implements DataPlace {
     this.#options = options
   }
 
-  entries ([stream]: readonly StreamId[]): PlaceEntry[] {
+  entries (): PlaceEntry[] {
     const { catalog } = this.#options
     const part = partOf(catalog.state, members)
-    const { formerNames, formerHosts, restoredAt = 0 } = part
-    const named = catalog.byStream(stream!)
-    const createdAt = named == null || named.hasReturned === true ? 0 : named.height
-    const former = catalog.unforgotten.filter(peerId => catalog.removedAt(peerId)! > createdAt)
-    const listed = former.map((peerId): PlaceEntry => {
+    const { formerNames, formerHosts } = part
+    const listed = catalog.unforgotten.map((peerId): PlaceEntry => {
       const name = formerNames.get(peerId) ?? peerId
       if (formerHosts.has(peerId)) {
         return { kind: 'node', name: `the former cell ${name}`, state: 'waiting', detail: 'its node deletes its files' }
@@ -257,9 +257,6 @@ export class FormerNodes implements DataPlace {
 
       return { kind: 'node', name: `the former node ${name}`, state: 'action', detail }
     })
-    if (restoredAt <= createdAt) {
-      return listed
-    }
 
     return [
       ...listed,

@@ -71,8 +71,8 @@ export const ERASURE_MISTAKES: Readonly<Record<string, ErasureMistake>> = {
     soonest: 6,
     make: () =>
       patch(FormerNodes.prototype, 'entries', right =>
-        function (this: FormerNodes, streams) {
-          return right.call(this, streams).map(entry => ({ ...entry, state: 'waiting' }))
+        function (this: FormerNodes) {
+          return right.call(this).map(entry => ({ ...entry, state: 'waiting' }))
         })
   },
   "a search also finds other people's copies": {

@@ -3,6 +3,7 @@ import { expect } from 'chai'
 import { describePlace } from '../../src/chain/index.js'
 import { backup, restore } from '../../src/features/backup/index.js'
 import { erasedInCluster } from '../cluster/erasure-reports.js'
+import { eventually } from '../cluster/eventually.js'
 import { mountStore } from '../cluster/memory-directory.js'
 import { VirtualCluster } from '../cluster/virtual-cluster.js'
 import type { Client, Stream } from '../../src/api/surface.js'
@@ -10,7 +11,9 @@ import type { MemoryStore } from '../features/archive/memory-store.js'
 
 const BACKUP = '/virtual/after-restore'
 const ARCHIVE = '/virtual/after-restore-archive'
+const WITH_ARCHIVE = { archive: ARCHIVE, acceptLoss: true }
 const SECRET = 'ada@example.com'
+const LOCK_MS = 600_000
 
 describe('an erasure after a restore', () => {
   let cluster: VirtualCluster
@@ -38,6 +41,27 @@ describe('an erasure after a restore', () => {
     await cluster.stop()
   })
 
+  async function copyTo (target: Stream): Promise<void> {
+    const stop = new AbortController()
+    const onProgress = (upTo: unknown): void => Number(upTo) > 0 ? stop.abort() : undefined
+    await orders.pipe(target, { name: 'copy', onProgress, signal: stop.signal })
+  }
+
+  /** Replaces the cluster, and confirms that the former nodes are wiped. */
+  async function replace (): Promise<void> {
+    const former = cluster.file.nodes.map(({ peerId }) => peerId)
+    cluster = await cluster.replace(store, { hasArchive: true })
+    client = await cluster.operator()
+    for (const peerId of [...former, 'unlisted']) {
+      await client.cluster.forget(peerId)
+    }
+  }
+
+  async function purge (name: string): Promise<void> {
+    await client.removeStream(name, { graceMs: 0 })
+    await eventually('it is purged', async () => (await client.listRemoved()).length === 0)
+  }
+
   async function eraseAda (name = 'orders'): Promise<void> {
     orders = await client.openStream(name)
     await orders.eraseKey('ada', { delayMs: 0 })
@@ -47,6 +71,13 @@ describe('an erasure after a restore', () => {
   async function left (): Promise<string> {
     const { places } = await erasedInCluster(orders)
     return places.filter(({ state }) => state !== 'done').map(describePlace).join()
+  }
+
+  async function expectGone (): Promise<void> {
+    await orders.erasures.gone()
+    const inBackup = [...store.objects.values(), ...store.versions]
+      .filter(({ data }) => Buffer.from(data).includes(SECRET))
+    expect([cluster.filesWith(SECRET), inBackup.length]).to.deep.equal([[], 0])
   }
 
   it('lists the former nodes and the former archive for a lost stream that was created again', async () => {
@@ -61,5 +92,39 @@ describe('an erasure after a restore', () => {
     await eraseAda('newer')
 
     expect(await left()).to.contain('the former node node-1').and.contain('the former archive').and.contain('unlisted')
+  })
+
+  describe("with a newer pipeline's copies in the archive", () => {
+    beforeEach(async () => {
+      cluster.world.bucket.memory.versioning = { lockMs: LOCK_MS }
+      await client.cluster.archive.enable()
+      await client.cluster.archive.configureStream(orders.id, { archive: false })
+      await backup(client, BACKUP)
+      await copyTo(invoices)
+      await client.cluster.archive.flush()
+      await replace()
+    })
+
+    it("isn't done while their stream waits for its restore", async () => {
+      await restore(client, BACKUP, { ...WITH_ARCHIVE, streams: ['orders'] })
+      await eraseAda()
+      expect(await left()).to.contain('An operator has to finish catenary restore')
+
+      await restore(client, BACKUP, WITH_ARCHIVE)
+      expect(await left()).to.contain('catenary archive discard invoices')
+    })
+
+    for (const streams of [['orders'], ['orders', 'invoices']]) {
+      it(`waits for their lock if their stream is purged after a restore of ${streams.join(' and ')}`, async () => {
+        await restore(client, BACKUP, { ...WITH_ARCHIVE, streams })
+        await eraseAda()
+        await purge('invoices')
+        await backup(client, BACKUP, { keep: 1 })
+        expect(await left()).to.match(/^the archive.*object lock retains the data/)
+
+        await cluster.sleep(LOCK_MS)
+        await expectGone()
+      })
+    }
   })
 })

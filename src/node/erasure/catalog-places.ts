@@ -6,6 +6,7 @@ import { partOf } from '../../cluster/state/catalog-state.js'
 import { isPending } from '../../cluster/state/erasures.js'
 import { mayHaveUnlisted, members } from '../../cluster/state/members.js'
 import { recoveries } from '../../cluster/state/recoveries.js'
+import { restores } from '../../cluster/state/restores.js'
 import { NOTHING_SEARCHED } from '../../protocols/admin/nothing-searched.js'
 import { UNLISTED } from '../../protocols/admin/unlisted-places.js'
 import { referenceOf } from './merged-requests.js'
@@ -181,6 +182,35 @@ function describeCopies ({ kind, name }: Copier): string {
   }
 
   return kind === 'deadLetters' ? 'the dead letters' : 'the results of transactions'
+}
+
+/**
+ * The streams that wait for a restore. They concern all erasures, because no node knows yet which of their records
+ * will be back, and which ones the restore will cut off.
+ */
+export class AwaitedStreams implements DataPlace {
+  readonly #options: CatalogPlacesOptions
+
+  constructor (options: CatalogPlacesOptions) {
+    this.#options = options
+  }
+
+  entries (): PlaceEntry[] {
+    const { catalog } = this.#options
+    const awaited = [...partOf(catalog.state, restores).keys()]
+    const place = { kind: 'stream', name: 'the streams that wait for a restore' } as const
+    const purgeTimes = awaited.flatMap(stream => catalog.byStream(stream)?.purgeAt ?? [])
+    if (purgeTimes.length < awaited.length) {
+      const detail = 'they may have copies. An operator has to finish catenary restore, or remove them'
+      return [{ ...place, state: 'action', detail }]
+    }
+    if (awaited.length === 0) {
+      return []
+    }
+    const until = purgeTimes.reduce((last, time) => Math.max(last, time))
+
+    return [{ ...place, state: 'waiting', detail: 'they are removed, and may have copies', until }]
+  }
 }
 
 /** The backups and standbys, by their last reports. */

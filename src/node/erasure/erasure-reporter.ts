@@ -4,7 +4,7 @@ import { formatCount } from '../../base/format-count.js'
 import { groupBy } from '../../base/group-by.js'
 import { digestOfErasures, groupOfStream, groupStreamName, kindOf, wholeNameOf } from '../../chain/index.js'
 import { LEFT_MAX } from '../../chain/pb/options.pb.js'
-import { Backups, FormerNodes, Requests, Targets } from './catalog-places.js'
+import { AwaitedStreams, Backups, FormerNodes, Requests, Targets } from './catalog-places.js'
 import { ErasureCoverage, reportedErasures } from './erasure-coverage.js'
 import { MergedRequests } from './merged-requests.js'
 import { dueErasureAt } from '../services/erasures.js'
@@ -31,13 +31,19 @@ type Stated = Omit<ErasureStatement, 'cluster' | 'peerId' | 'incarnation' | 'non
 export class ErasureReporter {
   readonly #options: ErasureReporterOptions
   readonly #merged: MergedRequests
-  readonly #places: ReadonlyArray<Requests | Targets | Backups | FormerNodes>
+  readonly #places: ReadonlyArray<Requests | Targets | AwaitedStreams | Backups | FormerNodes>
 
   constructor (options: ErasureReporterOptions) {
     this.#options = options
     this.#merged = new MergedRequests(options.catalog)
     const requests = new Requests(options, this.#merged)
-    this.#places = [requests, new Targets(options), new Backups(options), new FormerNodes(options)]
+    this.#places = [
+      requests,
+      new Targets(options),
+      new AwaitedStreams(options),
+      new Backups(options),
+      new FormerNodes(options)
+    ]
   }
 
   /**

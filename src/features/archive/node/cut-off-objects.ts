@@ -30,6 +30,8 @@ export class CutOffObjects {
    * for such streams only once. Only a former history of the cluster can have uploaded them, so no new ones can appear.
    */
   #unnamed: Map<StreamId, StreamId | undefined> | undefined
+  /** all streams of which that search has found an object or a version */
+  readonly #stored = new Set<StreamId>()
 
   constructor (
     runtime: ArchiveRuntime,
@@ -80,13 +82,30 @@ export class CutOffObjects {
     return !catalog.isNamed(stream) && !catalog.isPurged(stream)
   }
 
-  /** Returns the objects and versions of the whole streams that a restore has lost, by the ids of these streams. */
+  /**
+   * Returns the objects and versions of the whole streams that are lost or purged, by the ids of these streams. All
+   * objects of a purged stream count, because no node knows which of them were cut off.
+   */
   async ofLostStreams (signal: AbortSignal): Promise<Map<StreamId, ListedObject[]>> {
     const found = new Map<StreamId, ListedObject[]>()
     for (const [stream, partitions] of await this.#lostPartitions(signal)) {
       if (this.isLost(stream)) {
         found.set(stream, await this.#listAll(partitions, signal))
       }
+    }
+    for (const stream of [...this.#stored].filter(stream => this.#runtime.catalog.isPurged(stream))) {
+      found.set(stream, await this.#listAll([stream], signal))
+    }
+
+    return found
+  }
+
+  /** Returns the part of the result of `ofLostStreams` that is about a purged stream and its lost partitions. */
+  async ofPurgedStream (stream: StreamId, signal: AbortSignal): Promise<Map<StreamId, ListedObject[]>> {
+    const lost = [...(await this.#lostPartitions(signal)).keys()].filter(one => this.#unnamed!.get(one) === stream)
+    const found = new Map<StreamId, ListedObject[]>()
+    for (const partition of [stream, ...lost].filter(one => this.#stored.has(one))) {
+      found.set(partition, await this.#listAll([partition], signal))
     }
 
     return found
@@ -147,8 +166,13 @@ export class CutOffObjects {
   async #lostPartitions (signal: AbortSignal): Promise<Map<StreamId, StreamId[]>> {
     this.#unnamed ??= await this.#findUnnamed(signal)
     const unnamed = this.#unnamed
+    // A lost partition of a purged stream counts as a stream of its own, so that an operator can discard it.
+    const wholeOf = (stream: StreamId): StreamId => {
+      const whole = unnamed.get(stream)
+      return whole == null || this.#runtime.catalog.isPurged(whole) ? stream : whole
+    }
 
-    return groupBy([...unnamed.keys()].filter(stream => this.isLost(stream)), stream => unnamed.get(stream) ?? stream)
+    return groupBy([...unnamed.keys()].filter(stream => this.isLost(stream)), wholeOf)
   }
 
   async #findUnnamed (signal: AbortSignal): Promise<Map<StreamId, StreamId | undefined>> {
@@ -156,6 +180,9 @@ export class CutOffObjects {
     const read = new Set<StreamId>()
     for await (const listed of this.#store.list('streams/', { versions: true, signal })) {
       const object = parseSegmentObject(listed)
+      if (object != null) {
+        this.#stored.add(object.stream)
+      }
       if (object == null || !this.isLost(object.stream) || read.has(object.stream)) {
         continue
       }

@@ -11,6 +11,8 @@ import { groupBy } from '../../../base/group-by.js'
 import { kindOf } from '../../../chain/index.js'
 import { partOf } from '../../../cluster/state/catalog-state.js'
 import { members } from '../../../cluster/state/members.js'
+import { recoveries } from '../../../cluster/state/recoveries.js'
+import { restores } from '../../../cluster/state/restores.js'
 import type { DataPlace, PlaceEntry } from '../../../actors/maintenance/data-place.js'
 import type { WorkOutcome } from '../../../actors/runtime/keyed-job.js'
 import type { StreamId } from '../../../chain/index.js'
@@ -37,7 +39,8 @@ interface Found {
 
 /**
  * A node checks the partitions that it stores, because only their nodes know which objects are cut off. The key that
- * is the cluster's id stands for the streams that are lost as a whole, which every node checks.
+ * is the cluster's id stands for the streams that are lost as a whole or purged, which every node checks. A recovered
+ * stream may be purged after that check, so every node checks it under its own id then.
  */
 export class LostHistory extends KeyedJob<StreamId> implements DataPlace {
   readonly #runtime: ArchiveRuntime
@@ -102,10 +105,15 @@ export class LostHistory extends KeyedJob<StreamId> implements DataPlace {
     if (!isRestored || catalog.archive.claims.length === 0 || catalog.lastDue.size === 0) {
       return []
     }
+    // Until then, all erasures wait anyway, and it isn't known which streams will be recovered, and which purged.
+    if (partOf(catalog.state, restores).size > 0) {
+      return []
+    }
+    const purged = [...partOf(catalog.state, recoveries).keys()].filter(stream => catalog.isPurged(stream))
     const recovered = [...segments.streams].filter(stream =>
       catalog.lastRecoveryOf(stream) != null && kindOf(catalog.nameOf(stream) ?? '').isArchived
     )
-    const streams = [...new Set([cluster, ...recovered])]
+    const streams = [...new Set([cluster, ...recovered, ...purged])]
     for (const stream of streams.filter(stream => !this.#isClean.has(stream))) {
       const value = await storage.getValue(valueNameOf(stream))
       this.#isClean.set(stream, this.#isClean.get(stream) ?? value != null)
@@ -154,6 +162,9 @@ export class LostHistory extends KeyedJob<StreamId> implements DataPlace {
     if (stream === cluster) {
       return await this.#cutOff.ofLostStreams(signal)
     }
+    if (catalog.isPurged(stream)) {
+      return await this.#cutOff.ofPurgedStream(stream, signal)
+    }
     const whole = catalog.byStream(stream)?.genesis.partitionOf ?? stream
 
     return new Map([[whole, await this.#cutOff.objectsOf(stream, signal)]])
@@ -173,6 +184,13 @@ export class LostHistory extends KeyedJob<StreamId> implements DataPlace {
   }
 
   #describeObjects (stream: StreamId, count: number): Pick<PlaceEntry, 'state' | 'detail' | 'until' | 'about'> {
+    const { catalog } = this.#runtime
+    if (catalog.isPurged(stream)) {
+      const left = 'it has a purged stream, which may have copies'
+      return catalog.archive.enabled
+        ? { state: 'waiting', detail: `${left}. Its objects are being deleted` }
+        : { state: 'action', detail: `${left}. An operator has to run catenary archive enable` }
+    }
     if (!this.#cutOff.isLost(stream)) {
       return { ...describeCutOff(count), about: stream }
     }

@@ -763,7 +763,7 @@ describe('the report of an erasure', function () {
       orders = await client.openStream('orders')
       await orders.eraseKey('ada', NOW)
       await erasedInCluster(orders)
-      await backup(client, folder)
+      await backup(client, folder, { keep: 1 })
       expect((await orders.erasures.report()).state).to.equal('your action')
       for (const peerId of former) {
         await client.cluster.forget(peerId)

@@ -1,11 +1,13 @@
 /** A restored catalog doesn't know the streams and pipelines that began after its backup, nor their copies. */
 import { expect } from 'chai'
 import { describePlace } from '../../src/chain/index.js'
+import { BackupFolder } from '../../src/features/backup/folder/backup-folder.js'
 import { backup, restore } from '../../src/features/backup/index.js'
 import { erasedInCluster } from '../cluster/erasure-reports.js'
-import { eventually } from '../cluster/eventually.js'
+import { eventually, failureOf } from '../cluster/eventually.js'
 import { mountStore } from '../cluster/memory-directory.js'
 import { VirtualCluster } from '../cluster/virtual-cluster.js'
+import { patch } from '../simulation/patch.js'
 import type { Client, Stream } from '../../src/api/surface.js'
 import type { MemoryStore } from '../features/archive/memory-store.js'
 
@@ -126,5 +128,53 @@ describe('an erasure after a restore', () => {
         await expectGone()
       })
     }
+  })
+
+  describe("with a newer pipeline's copies in an interrupted run of the backup", () => {
+    async function interrupt (): Promise<void> {
+      const undo = patch(BackupFolder.prototype, 'writeManifest', () => async () => {
+        throw new Error('killed')
+      })
+      await failureOf(backup(client, BACKUP)).finally(undo)
+    }
+
+    for (const target of ['purged', 'sealed']) {
+      it(`waits for the runs from before the restore, if the target is ${target}`, async () => {
+        await backup(client, BACKUP)
+        await copyTo(invoices)
+        if (target === 'sealed') {
+          await invoices.lock()
+        }
+        await interrupt()
+        await replace()
+        if (target === 'purged') {
+          await purge('invoices')
+        }
+        await restore(client, BACKUP)
+        await eraseAda()
+        await backup(client, BACKUP)
+        expect(await left()).to.contain('older runs are from before a restore')
+
+        await backup(client, BACKUP, { keep: 1 })
+        await expectGone()
+      })
+    }
+
+    it('waits for the lock of the deleted files', async () => {
+      await backup(client, BACKUP)
+      store.versioning = { lockMs: LOCK_MS }
+      await copyTo(await create('newer'))
+      await interrupt()
+      store.versioning = {}
+      await replace()
+      await restore(client, BACKUP)
+      await eraseAda()
+      await backup(client, BACKUP, { keep: 1 })
+      expect(await left()).to.contain("the bucket's object lock retains the data")
+
+      await cluster.sleep(LOCK_MS)
+      await backup(client, BACKUP)
+      await expectGone()
+    })
   })
 })

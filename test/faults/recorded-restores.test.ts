@@ -417,7 +417,7 @@ describe('a recorded restore', () => {
       for (const peerId of [...former, 'unlisted']) {
         await client.cluster.forget(peerId)
       }
-      await backup(client, BACKUP)
+      await backup(client, BACKUP, { keep: 1 })
     }
     await stream.erasures.gone().catch((err: unknown) => expect(err).to.be.instanceOf(InvalidArgumentError))
     const { places } = await stream.erasures.report()

@@ -233,19 +233,26 @@ export class Backups implements DataPlace {
       return [
         { ...place, state: 'done', detail: 'no run has the data' },
         ...behind.map((stream): PlaceEntry => ({ ...place, state: 'waiting', stream, since, detail })),
-        ...left.map(one => ({ ...place, stream: one.stream, since: one.since, ...describeLeft(one) }))
+        ...left.map(one => ({ ...place, since: one.since, ...describeLeft(one, catalog.state.cluster) }))
       ]
     })
   }
 }
 
-function describeLeft ({ lockedUntil }: LeftInBackup): Pick<PlaceEntry, 'state' | 'detail' | 'until'> {
+/** The cluster's id stands for what the backup has from before a restore, which concerns all streams. */
+function describeLeft (
+  { stream: named, lockedUntil }: LeftInBackup,
+  cluster: StreamId
+): Pick<PlaceEntry, 'stream' | 'state' | 'detail' | 'until'> {
+  const stream = named === cluster ? undefined : named
   if (lockedUntil == null) {
-    const detail = "older runs have records that the search couldn't see. They expire, or a lower --keep deletes them"
-    return { state: 'waiting', detail }
+    const reason = stream == null
+      ? "older runs are from before a restore, and their files may have copies that the cluster doesn't know"
+      : "older runs have records that the search couldn't see"
+    return { stream, state: 'waiting', detail: `${reason}. They expire, or a lower --keep deletes them` }
   }
 
-  return describeRetained(lockedUntil === 0 ? undefined : lockedUntil)
+  return { stream, ...describeRetained(lockedUntil === 0 ? undefined : lockedUntil) }
 }
 
 const UNLISTED_PLACES: PlaceEntry = {

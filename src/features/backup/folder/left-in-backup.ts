@@ -14,7 +14,7 @@ import { searches } from '../../../cluster/state/searches.js'
 import { stepsSince } from '../../../cluster/state/steps.js'
 import { streams } from '../../../cluster/state/streams.js'
 import { companionOf } from '../sources/backed-up-survivors.js'
-import { retainedErasures } from './watched-erasures.js'
+import { formerRunsSince, retainedErasures } from './watched-erasures.js'
 import type { Height, SegmentId, StreamId } from '../../../chain/index.js'
 import type { BackupErasures } from '../../../chain/pb/catalog.pb.js'
 import type { CatalogState } from '../../../cluster/state/catalog-state.js'
@@ -52,7 +52,8 @@ export async function erasuresIn (
     STREAMS_AT_ONCE,
     async ([stream, steps]) => ({ stream, since: await finder.since(stream, steps) })
   )
-  const unsearched = found.filter(({ since }) => since < Infinity)
+  const ofRestore = { stream: state.cluster, since: await formerRunsSince(folder, state) ?? Infinity }
+  const unsearched = [...found, ofRestore].filter(({ since }) => since < Infinity)
   const retained = await retainedErasures(folder, new Set(unsearched.map(({ stream }) => stream)))
   const left = [...unsearched, ...retained].sort((a, b) => a.since - b.since)
 

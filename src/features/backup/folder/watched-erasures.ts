@@ -7,17 +7,24 @@ import { lockEndsOf } from '../../archive/store/retained.js'
 import { systemClock } from '../../../base/clock.js'
 import { groupBy } from '../../../base/group-by.js'
 import { fromText, toText } from '../../../chain/index.js'
+import { partOf } from '../../../cluster/state/catalog-state.js'
+import { members } from '../../../cluster/state/members.js'
+import { countsAsKept } from './manifest.js'
 import { removeRetained } from './retained-files.js'
 import type { ListedObject } from '../../archive/store/object-store.js'
 import type { Height, StreamId, Timestamp } from '../../../chain/index.js'
 import type { LeftInBackup } from '../../../chain/pb/catalog.pb.js'
+import type { CatalogState } from '../../../cluster/state/catalog-state.js'
 import type { BackupFolder } from './backup-folder.js'
 
 const KEY = 'watched-erasures'
 /** matches the names of the files with records */
 const ID_OF_FILE = /-([0-9a-f]{30})\.(?:segment|frames|part)$/
 
-/** The erasures of one stream that one run has applied. */
+/**
+ * The erasures of one stream that one run has applied. With the cluster's id as its stream, an entry is about all
+ * erasures after a restore, and about the files of all streams.
+ */
 export interface WatchedErasures {
   readonly stream: StreamId
   /** the streams whose files had the data: the stream itself, and its companions */
@@ -39,6 +46,26 @@ export async function watchErasures (
 }
 
 /**
+ * Returns the height in the catalog from which erasures wait for the runs from before a restore; undefined if none do.
+ *
+ * An interrupted run may have copied the results of a pipeline that the restored catalog doesn't know. The earlier runs
+ * share its files, so these are only certain to be deleted once the oldest run is a complete one of the new nodes.
+ */
+export async function formerRunsSince (folder: BackupFolder, state: CatalogState): Promise<Height | undefined> {
+  const { restoredAt } = partOf(state, members)
+  if (restoredAt == null) {
+    return undefined
+  }
+  const watched = (await readWatched(folder)).find(({ stream }) => stream === folder.cluster)
+  if (watched == null) {
+    return undefined
+  }
+  const oldest = await folder.manifest((await folder.runs())[0])
+
+  return oldest.catalog.end <= restoredAt || !countsAsKept(oldest) ? watched.since : undefined
+}
+
+/**
  * Deletes the versions that watched erasures wait for, as far as the bucket allows, and reports the others.
  *
  * @param unsearched - the streams whose older runs are still to expire. Their files will become versions then
@@ -51,7 +78,8 @@ export async function retainedErasures (
   const stillWatched: WatchedErasures[] = []
   const left: LeftInBackup[] = []
   for (const [stream, own] of groupBy(watched, ({ stream }) => stream)) {
-    const versions = await versionsWithRecords(folder, own.flatMap(({ files }) => files))
+    const streams = stream === folder.cluster ? [undefined] : own.flatMap(({ files }) => files)
+    const versions = await versionsWithRecords(folder, streams)
     const waiting = own.filter(({ appliedAt }) => versions.length > 0 && uploadTimeOf(versions[0]!) < appliedAt)
     stillWatched.push(...unsearched.has(stream) ? own : waiting)
     if (waiting.length > 0) {
@@ -68,11 +96,14 @@ export async function retainedErasures (
   return left
 }
 
-/** Returns the versions that can't be deleted yet, the oldest first. */
-async function versionsWithRecords (folder: BackupFolder, streams: readonly StreamId[]): Promise<ListedObject[]> {
+/** Returns the versions that can't be deleted yet, the oldest first. @param streams - undefined stands for all */
+async function versionsWithRecords (
+  folder: BackupFolder,
+  streams: ReadonlyArray<StreamId | undefined>
+): Promise<ListedObject[]> {
   const versions: Array<readonly ListedObject[]> = []
   for (const stream of new Set(streams)) {
-    versions.push((await removeRetained(folder.store, stream)).get(stream) ?? [])
+    versions.push([...(await removeRetained(folder.store, stream)).values()].flat())
   }
 
   return versions.flat().filter(({ key }) => ID_OF_FILE.test(key)).sort((a, b) => uploadTimeOf(a) - uploadTimeOf(b))

@@ -195,6 +195,32 @@ describe('a backup from the files of stopped nodes', () => {
       .to.include('The last run is from stopped nodes, so these records may never have been acknowledged.')
   })
 
+  it("leaves out a pipeline's target if the run's catalog lacks the pipeline, whose results no erasure would find", async () => {
+    const old = await LocalCluster.start(4)
+    clusters.push(old)
+    const client = await old.operator()
+    const orders = await client.createStream('orders', { content: 'records', replication: 4 })
+    const invoices = await client.createStream('invoices', { content: 'records', replication: 4 })
+    await orders.append({ key: 'ada', value: 'a book' }, { ack: 'all' })
+    await backup(client, folder)
+    await orders.lock()
+    await orders.pipe(invoices, { name: 'bill' })
+    await invoices.append({ value: 'the last one' }, { ack: 'all' })
+    // A node has applied the whole catalog once it has made a statement.
+    await invoices.erasures.report()
+    const { segments: [catalog] } = await (await client.openPartition(old.file.cluster)).info()
+    const holders = catalog!.shards.map(({ peerId }) => old.indexOf(peerId))
+    const other = [0, 1, 2, 3].find(index => !holders.includes(index))!
+    await client.close()
+    await stopAll(old)
+
+    const alone = await backupFromData(folder, [old.data(other)], { signal })
+    expect(alone.missing.filter(({ reason }) => reason.includes('erasures would miss')).map(({ name }) => name))
+      .to.deep.equal(['invoices'])
+    const all = await backupFromData(folder, [0, 1, 2, 3].map(index => old.data(index)), { signal })
+    expect(all).to.deep.include({ streams: 2, missing: [] })
+  })
+
   it('names the streams that the nodes lack, combines several nodes, and is continued by a running cluster', async () => {
     const old = await LocalCluster.start(3)
     clusters.push(old)

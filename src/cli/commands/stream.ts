@@ -166,7 +166,8 @@ export const command = defineCommand('stream', 'create, list, alter, trim, erase
             .option('accept-loss', {
               type: 'boolean',
               default: false,
-              describe: 'accept that records stored only on the lost copies are permanently lost. Their nodes must be stopped'
+              describe:
+                'accept that records stored only on the lost copies are permanently lost. Their nodes must be stopped'
             })
             .option('recovery-key', recoveryKeyOption)
             .option(

@@ -15,6 +15,7 @@ import { fromBase64, toText } from '../../chain/index.js'
 import { CatalogStore } from '../../cluster/catalog-store.js'
 import { access } from '../../cluster/state/access.js'
 import { partOf } from '../../cluster/state/catalog-state.js'
+import { copiers } from '../../cluster/state/copiers.js'
 import { members } from '../../cluster/state/members.js'
 import { decodeOpenProof } from '../../protocols/open/codec.js'
 import { cellFolder, cellsIn } from '../../storage/cell-folders.js'
@@ -179,9 +180,9 @@ async function addRun (
   // All erasures are applied, from the beginning of the catalog on, because a stopped node may still have data whose
   // erasure was already due at an earlier run.
   const state = await backedUpState(folder, catalog, first, signal)
-  const followed = await followedCatalogEnd(nodes, state)
+  const followed = await followedCatalog(nodes, state)
 
-  const { streams, missing } = await salvageAll(nodes, state, salvage, context)
+  const { streams, missing } = await salvageAll(nodes, state, followed, salvage, context)
 
   const manifest: Manifest = {
     version: BACKUP_VERSION,
@@ -209,19 +210,19 @@ async function addRun (
     archived: streams.filter(({ id, holes }) => holes != null && archivedBelowIn(state, id) > 0).map((
       { name }
     ) => name),
-    isCatalogBehind: followed > state.end,
+    isCatalogBehind: followed.end > state.end,
     isTorn: manifest.torn != null
   }
 }
 
 /**
- * Returns the greatest height up to which one of the nodes has applied the catalog.
+ * Returns the newest state of the catalog that one of the nodes has applied, or else the salvaged one.
  *
  * @throws {InvalidBackupError} if a restore lies between a node and the salvaged catalog. The run would continue the
  *   restored history, and so would have none of that node's later blocks
  */
-async function followedCatalogEnd (nodes: readonly DataDirectory[], salvaged: CatalogState): Promise<number> {
-  let end = 0
+async function followedCatalog (nodes: readonly DataDirectory[], salvaged: CatalogState): Promise<CatalogState> {
+  let newest = salvaged
   for (const { path, storage } of nodes) {
     const { state } = await CatalogStore.load(storage, salvaged.genesisBytes, verifySignature)
     if (partOf(state, members).restoredAt !== partOf(salvaged, members).restoredAt) {
@@ -229,10 +230,23 @@ async function followedCatalogEnd (nodes: readonly DataDirectory[], salvaged: Ca
         `no run was added, because the cluster was restored, and ${path} belongs to other nodes than the run would continue. To save the records of these nodes, back them up to a new directory`
       )
     }
-    end = Math.max(end, state.end)
+    newest = state.end > newest.end ? state : newest
   }
 
-  return end
+  return newest
+}
+
+/**
+ * Returns the ids of the partitions with results of a pipeline or a group that the salvaged catalog doesn't know. After
+ * a restore, no erasure would find these results.
+ */
+function unknownTargets (salvaged: CatalogState, followed: CatalogState): Set<StreamId> {
+  const known = partOf(salvaged, copiers).all
+  const { all, targets } = partOf(followed, copiers)
+  const unknown = new Set([...all].filter(([key]) => !known.has(key)).map(([, { target }]) => target))
+  const partitions = [...targets.values()].filter(({ stream, whole }) => unknown.has(stream) || unknown.has(whole))
+
+  return new Set(partitions.map(({ stream }) => stream))
 }
 
 /** Returns the directories of the cells that the catalog lists for these nodes, and that weren't read. */
@@ -274,14 +288,21 @@ async function salvageFrom (
 async function salvageAll (
   nodes: readonly DataDirectory[],
   state: CatalogState,
+  followed: CatalogState,
   salvage: Salvage,
   { folder, signal }: SalvageContext
 ): Promise<{ readonly streams: BackedUpStream[], readonly missing: FromDataReport['missing'] }> {
   const streams: BackedUpStream[] = []
   const missing: Array<FromDataReport['missing'][number]> = []
+  const untraceable = unknownTargets(state, followed)
   for (const { stream: id, name, genesisBytes } of streamsToBackUp(state)) {
     if (!nodes.some(({ shards }) => shards.has(id))) {
       missing.push({ name, reason: 'these nodes have nothing of it' })
+      continue
+    }
+    if (untraceable.has(id)) {
+      const reason = "it has results of a pipeline or a group that the run's catalog lacks, so erasures would miss them"
+      missing.push({ name, reason })
       continue
     }
     try {

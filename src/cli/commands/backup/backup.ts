@@ -252,7 +252,7 @@ async function backUpData (
     ...isTorn ? ['this run can tear transactions: a restore of it may have only some of their records'] : [],
     ...isCatalogBehind
       ? [
-        'the catalog had later entries than these nodes store, so after a restore, erasures miss the results of the newest pipelines and groups. If another node is left, add its directory and repeat this'
+        'the catalog had later entries than these nodes store. If another node is left, add its directory and repeat this'
       ]
       : [],
     `backed up ${formatCount(streams, 'stream')} and ${

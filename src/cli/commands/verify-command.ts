@@ -11,7 +11,7 @@ import { formatCount, formatSize } from '../syntax/sizes.js'
 import { UsageError } from '../syntax/usage-error.js'
 import { verifyPipelines } from './pipelines/pipeline.js'
 import { withStream } from '../options/stream-argument.js'
-import type { Client, Stream, VerifyOptions, VerifyResult } from '../../api/surface.js'
+import type { Stream, VerifyOptions, VerifyResult } from '../../api/surface.js'
 import type { Archive } from '../../features/backup/offline/index.js'
 import type { Output, Terminal } from '../output/terminal.js'
 
@@ -59,7 +59,7 @@ export const verifyCommand = defineCommand('verify <stream>', "verify a stream's
       await verifyPipelines(client, name, terminal, output)
     }
     if (log != null) {
-      await verifyPublished(client, name, log, terminal, output)
+      await verifyPublished(stream, log, terminal, output)
     }
   }
 })
@@ -251,14 +251,12 @@ function tokenLines ({ found, token, survivors }: VerifyResult): string[] {
 }
 
 async function verifyPublished (
-  client: Client,
-  name: string,
+  stream: Stream,
   log: string,
   { cwd, interrupt: signal }: Terminal,
   output: Output
 ): Promise<void> {
   const { verifyLog } = await import('../../features/publish/index.js')
-  const stream = onePartition(await client.openStream(name, { signal }), 'A transparency log')
   const result = await verifyLog(stream, { log: logPlace(cwd, log), signal })
   await output.result(
     result,

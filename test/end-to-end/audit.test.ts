@@ -3,6 +3,7 @@ import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'chai'
 import { encodeProof, LARGE_BLOCK_BYTES_MAX } from '../../src/chain/index.js'
+import { Partition } from '../../src/client/partition.js'
 import { ConfirmedNames } from '../../src/client/routing/confirmed-names.js'
 import { audit, proofsIn } from '../cluster/auditor.js'
 import { eventually } from '../cluster/eventually.js'
@@ -216,9 +217,21 @@ describe('the audit of a range', () => {
 
     try {
       expect(await refusal(`stream verify replacement --has ${kept.token}`))
-        .to.contain(`lists ${original.id} as partition 1`)
+        .to.contain(`${original.id} is listed as a partition of ${id}, but`)
     } finally {
       Object.defineProperties(ConfirmedNames.prototype, methods)
+    }
+  })
+
+  it("fails stream verify if the cluster withholds a partition's genesis until the list is checked", async () => {
+    await create('withheld', { partitions: 2 })
+    const methods = Object.getOwnPropertyDescriptors(Partition.prototype)
+    Object.defineProperty(Partition.prototype, 'genesis', { get: () => undefined })
+
+    try {
+      expect(await refusal('stream verify withheld')).to.contain('no node has returned the first description')
+    } finally {
+      Object.defineProperties(Partition.prototype, methods)
     }
   })
 

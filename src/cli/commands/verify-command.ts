@@ -1,5 +1,6 @@
 /** The command `stream verify`, which verifies a stream in the cluster, in an archive or in a published log. */
-import { decodeGenesis, isHashId, ownNameOf } from '../../chain/index.js'
+import { isHashId, ownNameOf } from '../../chain/index.js'
+import { checkPartitionList } from '../../chain/proofs/partition-link.js'
 import { textOption } from '../syntax/arguments.js'
 import { defineCommand } from '../command.js'
 import { archiveOptions, withArchive } from './backup/from-archive.js'
@@ -85,20 +86,26 @@ async function verifyAll (stream: Stream, check: Check, terminal: Terminal, outp
   )
 }
 
-/**
- * Checks the cluster's list of partitions against their geneses. A forged cluster could otherwise keep the auditor's
- * tokens in one partition, and serve a rewritten history in its place.
- */
+/** Checks the cluster's list of partitions, which must be in order and without a gap. */
 function checkPartitions ({ id, name, partitions }: Stream): void {
-  for (const [number, partition] of partitions.entries()) {
-    if (number > 0 && partition.genesis != null) {
-      const { partitionOf, descriptor: { settings } } = decodeGenesis(partition.genesis)
-      if (partitionOf !== id || settings.partition !== number) {
-        throw new Error(
-          `the cluster lists ${partition.id} as partition ${number} of ${name}, but it wasn't created as that partition. Don't trust this cluster's list of partitions`
-        )
-      }
+  if (partitions.length === 1) {
+    return
+  }
+  const geneses = partitions.map(partition => {
+    if (partition.genesis == null) {
+      throw new Error(
+        `no node has returned the first description of ${partition.id}, so nothing shows that it is a partition of ${name}. Try again, or verify each partition on its own`
+      )
     }
+    return partition.genesis
+  })
+  const wrong = checkPartitionList(id, geneses).findIndex((number, index) => number !== index)
+  if (wrong !== -1) {
+    throw new Error(
+      `the cluster lists ${
+        partitions[wrong]!.id
+      } as partition ${wrong} of ${name}, but it wasn't created as that partition. Don't trust this cluster's list of partitions`
+    )
   }
 }
 

@@ -201,6 +201,11 @@ export class ArchivedStream {
     return stream
   }
 
+  /** the encoded genesis, whose hash is the id @internal */
+  get genesis (): Uint8Array {
+    return this.#parts.genesisBytes
+  }
+
   /** the settings in the newest stored descriptor. The name and the partition's number are those in the genesis */
   get settings (): Settings {
     const { name, partition } = this.#first.descriptor.settings

@@ -14,6 +14,7 @@ import {
   streamIdOf,
   trusting
 } from '../../../chain/index.js'
+import { checkPartitionList } from '../../../chain/proofs/partition-link.js'
 import { peer, token } from '../../../client/validators.js'
 import { verifySignature } from '../../../transport/signatures.js'
 import { ArchivedStream } from './archived-stream.js'
@@ -204,6 +205,7 @@ export class Archive implements AsyncDisposable {
    * partitions after partition 0 belong to the stream. To prove that, call `verify` on each of them, and check
    * `partitionOf` in its result.
    *
+   * @throws {InvalidProofError} if two streams claim to be the same partition
    * @throws as `openStream`
    */
   async openPartitions (
@@ -234,14 +236,13 @@ export class Archive implements AsyncDisposable {
     for (const { stream } of found) {
       partitions.push(await this.openStream(stream, { signal }))
     }
+    const numbers = checkPartitionList(wholes[0]!, partitions.map(({ genesis }) => genesis))
     const numberOf = ({ settings }: ArchivedStream): number => settings.partition ?? 0
     const length = Math.max(...partitions.map(({ settings }) => partitionCountOf(settings)))
 
     return {
       partitions: partitions.sort((a, b) => numberOf(a) - numberOf(b)),
-      missing: Array.from({ length }, (_, number) => number).filter(number =>
-        !partitions.map(numberOf).includes(number)
-      )
+      missing: Array.from({ length }, (_, number) => number).filter(number => !numbers.includes(number))
     }
   }
 

@@ -316,6 +316,26 @@ describe('an archive without a cluster', () => {
     expect(stderr).to.contain(`nothing here proves that orders/1 (${invented.stream}) is a partition`)
   })
 
+  it('fails stream verify if two streams claim to be the same partition', async () => {
+    const whole = new SignedStream(undefined, undefined, { partitions: 2 })
+    const settings = { name: 'orders/1', partitions: 2, partition: 1, writers: [], readers: [], admins: [] }
+    const twins = [65_536, 131_072].map(capacity =>
+      new SignedStream(capacity, undefined, settings, { of: whole.stream, signers: [0, 1, 2] })
+    )
+    for (const stream of [whole, ...twins]) {
+      fill(stream)
+      await stream.seal([0, 1, 2])
+      await upload(store, stream, 0)
+    }
+    const kept = `${twins[0]!.stream}.${hashToId(twins[0]!.frames[0]!.lastHash)}`
+    const { code, stderr } = await new FakeShell().run(
+      `stream verify ${whole.stream} --archive ${folder} --has ${kept}`
+    )
+
+    expect(code).to.equal(1)
+    expect(stderr).to.contain('both claim to be partition 1').and.contain(twins[1]!.stream)
+  })
+
   it('reports the height at which it has begun to verify, even if a seal claims a lower one', async () => {
     const firstKept = { number: 6, id: signed.segment.segment, height: 0 }
     fill(signed)

@@ -12,7 +12,7 @@ from base64 import b64decode
 from datetime import datetime, timedelta, timezone
 
 from verify import SETTINGS, InvalidProof, _Chain, _check, _check_stream, _has_majority, _has_signed
-from verify import _id, _Message, _recovery_ids, _sha
+from verify import _id, _id_text, _Message, _recovery_ids, _sha
 
 EPOCH = datetime(1970, 1, 1, tzinfo=timezone.utc)
 LATEST_SECOND = 253402300799
@@ -20,12 +20,13 @@ STATES = {"done": "done", "kept": "kept", "waiting": "waiting", "action": "your 
 MISSING = "its statement is missing. If the node is down, an operator has to start it or remove it"
 NOT_COVERED = "not covered: what consumers, exports, drills and other clusters have stored"
 NOT_CHECKED = "not checked: whether the statements are true, and whether there are later erasures"
-ERASURE_FIELDS = {"erasure", "reference", "requestedBy", "requestedAt", "heights"}
-HEIGHTS = re.compile(r"(\d+(-\d+)?(, \d+(-\d+)?)*)?", re.ASCII)
+TYPE = "catenary-erasure-statement"
+CERTIFICATE_FIELDS = ("segment", "epoch", "end", "hash", "root", "recovered")
 # the number of a field in descriptor.proto
 SETTINGS_NAME = 1
 # the numbers of the fields in catalog.proto
-PEER, PLACES, GROUPS, STREAM, DIGEST, MEMBERS, NAME, REFERENCE, ERASED_PARTITIONS = 2, 6, 7, 8, 9, 10, 12, 13, 14
+PEER, PLACES, GROUPS, STREAM, DIGEST, MEMBERS, TIME = 2, 6, 7, 8, 9, 10, 11
+NAME, REFERENCE, ERASED_PARTITIONS = 12, 13, 14
 KIND, PLACE_NAME, STATE, DETAIL, UNTIL, IS_OWN = 1, 2, 3, 4, 5, 6
 
 
@@ -40,7 +41,10 @@ def verify(text, stream_id, recoveries=()):
         partitions = [_statements(each, chain, _id(stream_id)) for each, chain in zip(file["streams"], chains)]
         _check_has_all(partitions)
         state, lines = _report(partitions)
-        _check(lines == file["report"], "its text does not match what the nodes have signed")
+        # People read the file itself, so it must have nothing but what was verified.
+        streams = [_stream_json(*each) for each in zip(file["streams"], chains, partitions)]
+        verified = dict(type=TYPE, version=1, report=lines, streams=streams)
+        _check(file == verified, "its text does not match what the nodes have signed")
         return state, [*lines, NOT_CHECKED]
     except InvalidProof:
         raise
@@ -65,8 +69,6 @@ def _check_has_all(partitions):
 def _statements(fields, chain, expected):
     """Returns the statements about one partition, once the stream's id vouches for their signers."""
     _check_stream(chain, fields, expected, chain.recoveries)
-    name = _text(_Message(chain.first.descriptor.one(SETTINGS)), SETTINGS_NAME)
-    _check((fields["name"], _id(fields["stream"])) == (name, chain.stream), "it names another stream than its genesis")
     _check("earlierErasures" not in fields, "it is one of an archive's files, and doesn't list the earlier erasures")
     digest = bytes(32)
     for each in fields["erasures"]:
@@ -77,7 +79,7 @@ def _statements(fields, chain, expected):
         statement = _Message(signed.one(1))
         peer = _text(statement, PEER)
         _check(_has_signed(peer, b"catenary/erased/1" + signed.one(1), signed.one(2)), f"{peer} hasn't signed")
-        is_same = (statement.one(STREAM), statement.one(DIGEST), peer) == (chain.stream, digest, entry["node"])
+        is_same = (statement.one(STREAM), statement.one(DIGEST)) == (chain.stream, digest)
         _check(is_same, f"the statement of {peer} is about other erasures than the file lists")
         statements.append(statement)
     signers = {_text(each, PEER) for each in statements}
@@ -87,11 +89,53 @@ def _statements(fields, chain, expected):
 
 
 def _row(erasure):
-    _check(erasure.keys() == ERASURE_FIELDS and HEIGHTS.fullmatch(erasure["heights"]), "an erasure is malformed")
     time = datetime.fromisoformat(erasure["requestedAt"].replace("Z", "+00:00"))
     spans = [[int(number) for number in span.split("-")] for span in erasure["heights"].split(", ") if span]
     ms = (time - EPOCH) // timedelta(milliseconds=1)
     return [erasure["erasure"], erasure["reference"], erasure["requestedBy"], ms, [[s[0], s[-1] + 1] for s in spans]]
+
+
+def _stream_json(fields, chain, statements):
+    """Returns what the file must have for one partition."""
+    result = dict(
+        name=_text(_Message(chain.first.descriptor.one(SETTINGS)), SETTINGS_NAME),
+        stream=_id_text(chain.stream).decode(),
+        erasures=[_erasure_json(*_row(each)) for each in fields["erasures"]],
+        statements=[
+            dict(node=_text(each, PEER), statedAt=_time_text(each.one(TIME, 0) // 1000), statement=entry["statement"])
+            for each, entry in zip(statements, fields["statements"])
+        ],
+        **_chain_json(fields),
+    )
+    if "link" in fields:
+        result["link"] = _chain_json(fields["link"]) | _signatures_json(fields["link"])
+    return result
+
+
+def _erasure_json(height, reference, by, ms, spans):
+    heights = ", ".join(f"{start}" if end == start + 1 else f"{start}-{end - 1}" for start, end in spans)
+    return dict(erasure=height, reference=reference, requestedBy=by, requestedAt=_time_text(ms), heights=heights)
+
+
+def _chain_json(fields):
+    seals = []
+    for seal in fields["seals"]:
+        certificate = _only(seal["certificate"], CERTIFICATE_FIELDS) | _signatures_json(seal["certificate"])
+        seals.append(dict(frame=seal["frame"], certificate=certificate))
+    return dict(genesis=fields["genesis"], seals=seals)
+
+
+def _signatures_json(fields):
+    return dict(signatures=[_only(each, ("peerId", "incarnation", "signature")) for each in fields["signatures"]])
+
+
+def _only(fields, names):
+    """Returns the fields with these names, unless they contain further fields."""
+    return {name: value for name, value in fields.items() if name in names and not isinstance(value, (dict, list))}
+
+
+def _time_text(ms):
+    return (EPOCH + timedelta(milliseconds=ms)).isoformat(timespec="milliseconds").replace("+00:00", "Z")
 
 
 def _report(partitions):

@@ -70,6 +70,9 @@ describe('the verifiers of a file of statements', () => {
         ['"heights"', '"heights": "1", "heights"'],
         ['"heights"', '"more heights": "1", "heights"'],
         ['"0, 2"', '"0-1-0, 2"'],
+        ['"statedAt": "2', '"statedAt": "1'],
+        ['"erasures"', '"heights": "1", "erasures"'],
+        ['"streams"', '"reference": "T-10", "streams"'],
         ['"name": "edited"', '"name": "other"'],
         [`"stream": "${stream.id}"`, `"stream": "${cluster.file.cluster}"`]
       ] as const

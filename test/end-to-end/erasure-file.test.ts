@@ -2,7 +2,8 @@
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'chai'
-import { encodeErasureFile, readErasureFile, toText } from '../../src/chain/index.js'
+import { InvalidProofError } from '../../src/base/errors.js'
+import { encodeErasureFile, readErasureFile, toText, verifyErasureFile } from '../../src/chain/index.js'
 import { verifySignature } from '../../src/transport/signatures.js'
 import { checkErasures } from '../cluster/auditor.js'
 import { runCommand } from '../cluster/run-command.js'
@@ -93,6 +94,35 @@ describe('the verifiers of a file of statements', () => {
     await expectAnswers(stream, file, 1, 'erasures of parted: in progress')
     for (const evidence of [[finished!], [finished!, finished!], [finished!, empty]]) {
       await expectAnswers(stream, toText(encodeErasureFile(evidence)), 1, 'it lacks 1 of the partitions')
+    }
+  })
+
+  it("reject a file with any item that the stream's id doesn't vouch for, as the library does", async () => {
+    const stream = await erased('mixed', 'T-9', 2)
+    const later = stream.partitions[1]!
+    await later.erase([0], { delayMs: 0, reference: 'T-9' })
+    await stream.erasures.gone()
+    const own = await readErasureFile(Buffer.from(await statementOf(stream)), verifySignature)
+    const foreign = await readErasureFile(
+      Buffer.from(await statementOf(await erased('foreign', 'T-9'))),
+      verifySignature
+    )
+    // Without a genesis, anyone can sign an item that has the partition's id.
+    const unbound = own.map(evidence => ({ ...evidence, genesisBytes: new Uint8Array(), seals: [] }))
+    await expectAnswers(stream, toText(encodeErasureFile(own)), 0)
+
+    for (
+      const [expected, evidence] of [
+        [stream, [...own, ...foreign]],
+        [stream, foreign],
+        [stream, unbound],
+        [later, own]
+      ] as const
+    ) {
+      const file = encodeErasureFile(evidence)
+      await expectAnswers(expected, toText(file), 1, 'nvalid')
+      expect(await verifyErasureFile(file, verifySignature, { stream: expected.id }).catch((err: unknown) => err))
+        .to.be.instanceOf(InvalidProofError)
     }
   })
 

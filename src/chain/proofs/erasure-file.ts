@@ -72,8 +72,9 @@ export function isErasureFile (start: Uint8Array): boolean {
 }
 
 /**
- * Verifies a file of `encodeErasureFile`, without a cluster. Pass a stream's id, and check `isStreamConfirmed`,
- * `isSignedByMajority` and the report's `state`.
+ * Verifies a file of `encodeErasureFile`, without a cluster. Pass the stream's id, and check the report's `state`
+ * of every partition. With an id, the whole file must be of that stream, and a majority of each partition's copies must
+ * have signed. Without an id, the result only says that the file is consistent.
  *
  * @throws {InvalidProofError} {@link InvalidCertificateError} {@link InvalidDescriptorError} naming the invalid part
  * @throws {RecoveryNotAcceptedError} if a stream's copies were named by a recovery whose id wasn't given
@@ -164,18 +165,22 @@ async function verifyErasures (
   const listed = { erasures, hasEarlier: earlierDigest != null }
   const stated = { ...identityOf({ genesisBytes, statements }), ...listed, statements, report: reportOf(statements) }
   if (genesisBytes.length === 0) {
-    return { ...stated, isStreamConfirmed: stated.stream === expected, isSignedByMajority: false }
+    if (expected != null) {
+      throw new InvalidProofError("its stream is removed, so nothing ties the signers to the stream's id")
+    }
+    return { ...stated, isStreamConfirmed: false, isSignedByMajority: false }
   }
   const first = firstSegment(genesisBytes)
   const { shards } = (await verifySeals(first, seals, verify)).descriptor
-  const isStreamConfirmed = expected != null &&
-    [first.stream, decodeGenesis(genesisBytes).partitionOf].includes(expected)
-  const linking = isStreamConfirmed ? await confirmStream(expected, { genesisBytes, seals, link }, verify) : []
+  const linking = await confirmStream(expected, { genesisBytes, seals, link }, verify)
   acceptedRecoveries([...linking, ...seals], accepted)
   const signers = new Set(statements.map(({ peerId }) => peerId))
   const isSignedByMajority = shards.filter(({ peerId }) => signers.has(peerId)).length >= majority(shards.length)
+  if (expected != null && !isSignedByMajority) {
+    throw new InvalidProofError("the nodes that signed it don't include a majority of the stream's last copies")
+  }
 
-  return { ...stated, isStreamConfirmed, isSignedByMajority }
+  return { ...stated, isStreamConfirmed: expected != null, isSignedByMajority }
 }
 
 /** Returns the id and the name of a partition. Those of a removed one are only the nodes' word. */

@@ -1,4 +1,3 @@
-import { InvalidProofError } from '../../base/errors.js'
 import { reportLines, reportOf, verifyErasureFile } from '../../chain/index.js'
 import { countOf } from '../../chain/heights.js'
 import { verifySignature } from '../../transport/signatures.js'
@@ -11,7 +10,7 @@ import type { Output } from '../output/terminal.js'
 /**
  * Verifies and prints a file of `stream erasures --statement`.
  *
- * @param expected - id of one of its streams. Only that one and its partitions are reported
+ * @param expected - id of the stream, which must cover the whole file
  * @throws {InvalidProofError} if it is invalid
  * @throws as `exitUnlessDone`, after printing the report
  */
@@ -21,22 +20,12 @@ export async function checkErasureFile (
   { stream: expected, ...options }: VerifyProofOptions,
   output: Output
 ): Promise<void> {
-  const all = await verifyErasureFile(bytes, verifySignature, onlyGiven({ ...options, stream: expected }))
-  const streams = all.filter(({ isStreamConfirmed }) => isStreamConfirmed || expected == null)
-  if (streams.length === 0) {
-    throw new InvalidProofError(`it is of stream ${all.map(({ stream }) => stream).join(', ')}, not of ${expected}`)
-  }
+  const streams = await verifyErasureFile(bytes, verifySignature, onlyGiven({ ...options, stream: expected }))
   const isStreamConfirmed = expected != null
-  if (isStreamConfirmed && !streams.every(({ isSignedByMajority }) => isSignedByMajority)) {
-    throw new InvalidProofError("the nodes that signed it don't include a majority of the stream's last copies")
-  }
   const report = reportOf(streams.flatMap(({ statements }) => statements))
   const verdict = isStreamConfirmed ? 'valid' : 'consistent'
   const unchecked = 'not checked: the id of the stream. Anyone can create a cluster with a stream of any name. ' +
     'To check it, pass the id that you know: --stream <id>'
-  const others = all.length === streams.length
-    ? []
-    : [`not checked: ${formatCount(all.length - streams.length, 'other stream')} of the file. Pass each id in turn`]
 
   await output.result(
     {
@@ -51,7 +40,6 @@ export async function checkErasureFile (
     [
       `${file} is ${verdict}`,
       ...isStreamConfirmed ? [] : [unchecked],
-      ...others,
       ...streams.flatMap(linesOf),
       ...reportLines(report),
       'not checked: whether the statements are true, and whether there are later erasures'

@@ -91,7 +91,7 @@ describe('the commands for erasures and backups, in a cluster with permissions',
     const text = await readFile(path, 'utf8')
     const verified = async (changed: string, stream = mail.id): ReturnType<typeof runCommand> => {
       await writeFile(path, changed)
-      return await catenary(`verify-proof ticket.json --stream ${stream}`)
+      return await catenary(`verify-proof ticket.json --erasures --stream ${stream}`)
     }
     expect(text).to.contain('"heights": "0, 2"')
     const { stdout } = await verified(text.replaceAll('\n', '\r\n'))

@@ -48,7 +48,7 @@ describe('the verifiers of a file of statements', () => {
   /** Expects this exit code from both verifiers, and that both print each text. */
   async function expectAnswers ({ id }: Stream, file: string, code: number, ...texts: string[]): Promise<void> {
     await writeFile(join(cluster.dir, 'given.json'), file)
-    const own = await runCommand(cluster, ['verify-proof', 'given.json', '--stream', id])
+    const own = await runCommand(cluster, ['verify-proof', 'given.json', '--erasures', '--stream', id])
     for (const answer of [{ code: own.code, output: own.stdout + own.stderr }, checkErasures(python, file, id)]) {
       expect(answer.code, answer.output).to.equal(code)
       texts.forEach(text => expect(answer.output).to.contain(text))
@@ -124,6 +124,14 @@ describe('the verifiers of a file of statements', () => {
       expect(await verifyErasureFile(file, verifySignature, { stream: expected.id }).catch((err: unknown) => err))
         .to.be.instanceOf(InvalidProofError)
     }
+  })
+
+  it("reject a record's proof in the place of the statements, and the reverse", async () => {
+    const stream = await erased('swapped', 'T-9')
+    await expectAnswers(stream, (await runCommand(cluster, ['prove', 'swapped', '1'])).stdout, 1, 'nvalid')
+    await statementOf(stream)
+
+    expect((await runCommand(cluster, ['verify-proof', 'written.json', '--stream', stream.id])).code).to.equal(1)
   })
 
   it('count an added partition, and only those with the reference', async () => {

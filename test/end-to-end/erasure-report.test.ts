@@ -716,7 +716,7 @@ describe('the report of an erasure', function () {
     await copy(orders, invoices)
     await orders.eraseKey('ada', NOW)
     const waited = await catenary('stream erasures orders --wait --statement t9.json')
-    const verified = await catenary(`verify-proof t9.json --stream ${orders.id}`)
+    const verified = await catenary(`verify-proof t9.json --erasures --stream ${orders.id}`)
 
     expect([waited.code, verified.code]).to.deep.equal([2, 2])
     expect(verified.stdout).to.contain("kept         invoices: its copies aren't erasable")

@@ -50,7 +50,7 @@ export const erasuresCommand = defineCommand(
           default: false,
           describe: 'wait until they are done. Exits with 1 if only actions of people remain, and with 2 for kept data'
         })
-        .option('statement', textOption('write the signed report to this file, which verify-proof checks')),
+        .option('statement', textOption('write the signed report to this file, which verify-proof --erasures checks')),
     run: ({ stream: name, reference, wait, statement }) => async ({ client, terminal, output }) => {
       const { cwd, interrupt: signal } = terminal
       const onProgress = wait ? progressNotes(output) : undefined
@@ -80,7 +80,7 @@ export const erasuresCommand = defineCommand(
           )
         }
         await writeFile(resolve(cwd, statement), encodeErasureFile(evidence))
-        output.note(`wrote ${statement}. To check it: catenary verify-proof ${statement}`)
+        output.note(`wrote ${statement}. To check it: catenary verify-proof ${statement} --erasures`)
       }
       if (wait && report != null) {
         exitUnlessDone(report)

@@ -297,6 +297,18 @@ describe('catenary append', () => {
       expect(await holds('--input a --input nothing')).to.contain('read nothing: ')
     })
 
+    it("an input that lacks other writers' records, and counts these", async () => {
+      await write('data', 'one\n')
+      await shell.run('append orders data')
+      await shell.run('append orders', 'of another\n')
+      await write('r.json', (await shell.run('prove orders --from start')).stdout)
+
+      expect((await shell.run('verify-proof r.json --input data')).stdout)
+        .to.contain("not checked: 1 record of other writers, which the input doesn't have")
+      expect(JSON.parse((await shell.run('verify-proof r.json --input data --json')).stdout))
+        .to.include({ notInInput: 1 })
+    })
+
     it('a large input in pieces, while other clients write', async () => {
       await shell.run('stream create much --segment-size 1GiB')
       await write('data', Array.from({ length: 100 }, (_, index) => `${index} ${'x'.repeat(100_000)}\n`).join(''))

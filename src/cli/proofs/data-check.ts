@@ -60,6 +60,13 @@ export class DataCheck {
     return this.#ways.reduce((best, way) => way.matched > best.matched ? way : best).misfit
   }
 
+  /** Returns the number of other writers' records that a finished and successful check has skipped. */
+  countSkipped (): number {
+    const skipped = this.#ways.filter(way => way.misfit == null).map(way => this.#count - way.matched)
+
+    return skipped.length === 0 ? 0 : Math.min(...skipped)
+  }
+
   /** A library may append a whole file as a record's value. */
   async #isOneBlock (): Promise<boolean> {
     const [path, ...others] = this.#paths

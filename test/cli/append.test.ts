@@ -297,15 +297,16 @@ describe('catenary append', () => {
       expect(await holds('--input a --input nothing')).to.contain('read nothing: ')
     })
 
-    it("an input that lacks other writers' records, and counts these", async () => {
+    it("an input that lacks other writers' records only on request, and counts these", async () => {
       await write('data', 'one\n')
       await shell.run('append orders data')
       await shell.run('append orders', 'of another\n')
       await write('r.json', (await shell.run('prove orders --from start')).stdout)
 
-      expect((await shell.run('verify-proof r.json --input data')).stdout)
+      expect(await holds('--input data')).to.contain('the input lacks 1 record of other writers')
+      expect((await shell.run('verify-proof r.json --input data --other-writers')).stdout)
         .to.contain("not checked: 1 record of other writers, which the input doesn't have")
-      expect(JSON.parse((await shell.run('verify-proof r.json --input data --json')).stdout))
+      expect(JSON.parse((await shell.run('verify-proof r.json --input data --other-writers --json')).stdout))
         .to.include({ notInInput: 1 })
     })
 
@@ -317,7 +318,7 @@ describe('catenary append', () => {
       await shell.run('append much', 'of another\n')
 
       expect((await appending).stderr).to.match(/ to r\.json/)
-      expect(await holds('--input data')).to.equal('in 2 proofs')
+      expect(await holds('--input data --other-writers')).to.equal('in 2 proofs')
     })
   })
 })

@@ -182,11 +182,9 @@ async function eraseBlocks (
   await confirm(plan, terminal)
 
   const options = { reference, ...now ? { delayMs: 0 } : {}, signal }
-  if (key != null && plan.tombstone) {
-    await writeTombstones(found, key, options, output)
-  }
+  const toErase = key != null && plan.tombstone ? await writeTombstones(found, key, options, output) : found
 
-  return await requestInEach(found, options, output)
+  return await requestInEach(toErase, options, output)
 }
 
 /** @throws {Error} if only some partitions have accepted their requests, which are printed first */
@@ -250,30 +248,40 @@ async function confirm ({ now, yes }: ErasePlan, terminal: Terminal): Promise<vo
   }
 }
 
-/** Deletes the key wherever a table may have it. */
+/** Deletes the key wherever a table may have it. Returns the records to erase, including any since the search. */
 async function writeTombstones (
   found: readonly FoundBlocks[],
   key: Uint8Array,
   options: EraseOptions,
   output: Output
-): Promise<void> {
-  for (
-    const one of found.filter(({ partition, blocks }) => partition.settings.keyIndex === true && blocks.length > 0)
-  ) {
+): Promise<FoundBlocks[]> {
+  const toErase = [...found]
+  for (const [index, one] of found.entries()) {
+    if (one.partition.settings.keyIndex !== true || one.blocks.length === 0) {
+      continue
+    }
     // a refused erasure must not delete the key
     await checkErasure(one, options)
-    const height = await deleteKey(one.partition, key, options.signal).catch((err: unknown) => {
+    const deleted = await deleteKey(one, key, options.signal).catch((err: unknown) => {
       throw err instanceof NotAllowedError
         ? new Error(`nothing was requested: ${err.message}. To erase without a tombstone, add --no-tombstone`, {
           cause: err
         })
         : err
     })
-    if (height != null) {
-      const name = ownNameOf(one.partition.settings)
-      output.note(`deleted the key in ${name}: its tombstone at height ${height} still contains the key itself`)
+    if (deleted == null) {
+      continue
     }
+    const name = ownNameOf(one.partition.settings)
+    const added = deleted.found.blocks.length - one.blocks.length
+    output.note(`deleted the key in ${name}: its tombstone at height ${deleted.height} still contains the key itself`)
+    if (added > 0) {
+      output.note(`also to erase: ${formatCount(added, 'record')} of ${name}, written since the search`)
+    }
+    toErase[index] = deleted.found
   }
+
+  return toErase
 }
 
 function nextStepOf ({ height, name, due, dueAt }: NamedErasure): string {

@@ -11,6 +11,7 @@ import { ERASE_TABLE } from './erasures.js'
 import { onlyGiven } from '../../base/undefined-options.js'
 import { ERASURE_HEADER } from '../../chain/records/erasure-tombstone.js'
 import { canSign } from '../authors/signing.js'
+import { ANY_HORIZON } from '../read/stream-reads.js'
 import { selectionOf } from '../selection.js'
 import type { Selector } from '../../chain/records/selector.js'
 import type { OptionTable } from '../../base/options.js'
@@ -18,6 +19,7 @@ import type { Height } from '../../chain/index.js'
 import type { Partition } from '../partition.js'
 import type { Partitions } from '../partitions/partitions.js'
 import type { StreamErasure } from '../partitions/stream-erasures.js'
+import type { StreamOptions } from '../read/read-options.js'
 import type { RecordToErase } from '../validators.js'
 import type { EraseOptions } from './erasures.js'
 import type { AppendOptions } from '../write/write-options.js'
@@ -73,6 +75,13 @@ export interface FoundBlocks {
   readonly hasUnsearched?: boolean
 }
 
+export interface DeletedKey {
+  /** the height of the tombstone */
+  readonly height: Height
+  /** all records of the key before the tombstone */
+  readonly found: FoundBlocks
+}
+
 /** Does the work of `Stream.eraseKey`. */
 export async function eraseKey (
   parts: Partitions,
@@ -92,10 +101,8 @@ export async function eraseKey (
   )
   await inParallel(found, PARTITIONS_AT_ONCE, async one => await checkErasure(one, erase))
   const erasures = await inParallel(found, PARTITIONS_AT_ONCE, async one => {
-    if (tombstone && one.blocks.length > 0) {
-      await deleteKey(one.partition, key, signal)
-    }
-    return await requestAll(one, erase)
+    const deleted = tombstone ? await deleteKey(one, key, signal) : undefined
+    return await requestAll(deleted?.found ?? one, erase)
   })
 
   return erasures.flat()
@@ -183,15 +190,21 @@ export async function searchSelector (
 
 /** Finds the records of a key. Without a key index, it reads the whole partition. */
 export async function searchKey (partition: Partition, key: Uint8Array, signal?: AbortSignal): Promise<FoundBlocks> {
+  const blocks = await blocksOfKey(partition, key, { signal })
+
+  return await partition.context.calls.run(signal, async signal => await withCoverage(partition, blocks, signal))
+}
+
+async function blocksOfKey (partition: Partition, key: Uint8Array, options: StreamOptions): Promise<NamedBlocks> {
   const blocks: Array<NamedBlocks[number]> = []
   const indexed = partition.settings.keyIndex === true ? key : undefined
-  for await (const block of partition.stream(onlyGiven({ key: indexed, signal }))) {
+  for await (const block of partition.stream(onlyGiven({ ...options, key: indexed }))) {
     if (hasKey(block.data, key)) {
       blocks.push({ height: block.height, token: block.token })
     }
   }
 
-  return await partition.context.calls.run(signal, async signal => await withCoverage(partition, blocks, signal))
+  return blocks
 }
 
 /** Adds what a search has covered. It is asked afterwards, so that records which were trimmed meanwhile count too. */
@@ -217,22 +230,33 @@ export async function checkErasure (
 }
 
 /**
- * Deletes a key from a table by writing a tombstone, because its consumers wouldn't notice an erasure. Returns the
- * tombstone's height; undefined if the partition has no key index, or is locked.
+ * Deletes a key from a table by writing a tombstone, because its consumers wouldn't notice an erasure. Returns
+ * undefined if the search has found no record, or if the partition has no key index, or is locked.
  */
 export async function deleteKey (
-  partition: Partition,
+  { partition, blocks }: FoundBlocks,
   key: Uint8Array,
   signal: AbortSignal | undefined
-): Promise<Height | undefined> {
+): Promise<DeletedKey | undefined> {
+  const last = blocks.at(-1)
+  if (last == null || partition.settings.keyIndex !== true) {
+    return undefined
+  }
+  let height: Height
   try {
-    return partition.settings.keyIndex === true ? (await writeTombstone(partition, key, { signal })).height : undefined
+    height = (await writeTombstone(partition, key, { signal })).height
   } catch (err) {
     if (!(err instanceof StreamLockedError)) {
       throw err
     }
     return undefined
   }
+  // The tombstone also hides the records that were written since the search, which would then only seem to be erased.
+  const since = { from: last.height + 1, until: height, fresh: true, horizon: ANY_HORIZON, signal }
+  const all = [...blocks, ...await blocksOfKey(partition, key, since)]
+  const found = await partition.context.calls.run(signal, async signal => await withCoverage(partition, all, signal))
+
+  return { height, found }
 }
 
 /**

@@ -43,4 +43,27 @@ describe('the erasure of a key', () => {
       expect(cluster.filesWith('secret')).to.deep.equal([])
     })
   }
+
+  it("doesn't believe the search of a node that is behind", async () => {
+    const trusting = await cluster.operator({ trust: 'node' })
+    const stream = await trusting.createStream('events', { keyIndex: true })
+    await stream.append({ key: 'bob', value: 'other' })
+    await cluster.sleep(1_000)
+    const master = cluster.indexOf((await stream.info()).master!.peerId)
+    const behind = (master + 1) % 3
+    const current = [master, (master + 2) % 3]
+    for (const node of current) {
+      cluster.world.network.cut(cluster.node(node).peerId, cluster.node(behind).peerId)
+    }
+    await stream.append({ key: 'ada', value: 'secret' })
+    current.forEach(node => cluster.killNode(node))
+    const erasing = stream.eraseKey('ada', { delayMs: 0 })
+    await cluster.sleep(10_000)
+    cluster.world.network.healAll()
+    for (const node of current) {
+      await cluster.startNode(node)
+    }
+
+    expect((await erasing).map(({ records }) => records)).to.deep.equal([1])
+  })
 })

@@ -188,7 +188,10 @@ export async function searchSelector (
   })
 }
 
-/** Finds the records of a key. Without a key index, it reads the whole partition. */
+/**
+ * Finds the records of a key, including all that were acknowledged before the call. Without a key index, it reads the
+ * whole partition.
+ */
 export async function searchKey (partition: Partition, key: Uint8Array, signal?: AbortSignal): Promise<FoundBlocks> {
   const blocks = await blocksOfKey(partition, key, { signal })
 
@@ -198,7 +201,7 @@ export async function searchKey (partition: Partition, key: Uint8Array, signal?:
 async function blocksOfKey (partition: Partition, key: Uint8Array, options: StreamOptions): Promise<NamedBlocks> {
   const blocks: Array<NamedBlocks[number]> = []
   const indexed = partition.settings.keyIndex === true ? key : undefined
-  for await (const block of partition.stream(onlyGiven({ ...options, key: indexed }))) {
+  for await (const block of partition.stream(onlyGiven({ ...options, key: indexed, fresh: true }))) {
     if (hasKey(block.data, key)) {
       blocks.push({ height: block.height, token: block.token })
     }
@@ -252,7 +255,7 @@ export async function deleteKey (
     return undefined
   }
   // The tombstone also hides the records that were written since the search, which would then only seem to be erased.
-  const since = { from: last.height + 1, until: height, fresh: true, horizon: ANY_HORIZON, signal }
+  const since = { from: last.height + 1, until: height, horizon: ANY_HORIZON, signal }
   const all = [...blocks, ...await blocksOfKey(partition, key, since)]
   const found = await partition.context.calls.run(signal, async signal => await withCoverage(partition, all, signal))
 

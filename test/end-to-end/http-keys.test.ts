@@ -397,6 +397,18 @@ describe('a key at a path of its own', () => {
       expect(cluster.now()).to.be.closeTo(endMs, 500)
     })
 
+    it('stays deleted at all nodes after a DELETE at a node for which it has already expired', async () => {
+      const [, path] = await create()
+      const { wall } = cluster.world.machines[1]!
+      await http.put(path, '1', TTL)
+      await cluster.sleep(88_000)
+      wall.offsetMicros = 3_000_000
+      const deleted = await nodes[1].send('DELETE', path)
+      wall.offsetMicros = 0
+
+      expect(statusesOf([deleted, await http.get(path), await http.post(path, '2')])).to.deep.equal([404, 404, 404])
+    })
+
     it('can still be read in a locked stream, whose live readers end', async () => {
       const [stream, path] = await create()
       await http.put(path, '1', TTL)

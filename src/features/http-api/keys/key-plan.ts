@@ -31,6 +31,7 @@ export function planRequests (
   const steps: PlannedStep[] = []
   // Its heights stay those from before the frame, because the new ones are still unknown.
   let state = unlessExpired(known.state, nowMs)
+  const hasExpired = state == null && known.state != null
   let hasRecords = false
   for (const request of requests) {
     const { id, expected, producer } = request.headers
@@ -40,7 +41,7 @@ export function planRequests (
       break
     }
     const last = producer && producers.get(producer.name)
-    const verdict = judgeRequest(request, { partition: key.partition.id, state, last, nowMs })
+    const verdict = judgeRequest(request, { partition: key.partition.id, state, hasExpired, last, nowMs })
     const next = typeof verdict.next === 'object'
       ? { ...verdict.next, before: state, count: request.values.length, producer }
       : undefined

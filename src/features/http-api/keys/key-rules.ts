@@ -33,15 +33,21 @@ export interface KeyCircumstances {
   readonly partition: StreamId
   /** undefined if the key is absent, deleted or expired */
   readonly state: KeyState | undefined
+  /** true if the key has expired by this node's clock, and has no tombstone */
+  readonly hasExpired: boolean
   /** the last request of the request's producer; undefined if the key has none */
   readonly last: ProducerHeaders | undefined
   readonly nowMs: number
 }
 
 export function judgeRequest (request: KeyRequest, circumstances: KeyCircumstances): KeyVerdict {
-  const { state, nowMs } = circumstances
+  const { state, hasExpired, nowMs } = circumstances
   if (request.kind === 'create') {
     return judgeCreation(request, state)
+  }
+  if (request.kind === 'delete' && hasExpired) {
+    // Only a tombstone is final. A node whose clock is behind, or an append that is under way, can still renew the key.
+    return { status: 404, reason: NO_SUCH_KEY, next: 'deleted' }
   }
   if (state == null) {
     return { status: 404, reason: NO_SUCH_KEY }

@@ -618,6 +618,45 @@ describe('a key at a path of its own', () => {
   })
 })
 
+describe('a key at a path of its own, at a node that has just started with a wrong clock', () => {
+  const WRONG_MICROS = 30 * 60_000_000
+  const TTL = { 'stream-ttl': 600 }
+  const path = 'stream/chats/ada'
+  let cluster: VirtualCluster
+  let http: HttpClient
+
+  beforeEach(async () => {
+    cluster = await VirtualCluster.start(3, { http: true })
+    http = HttpClient.of(cluster, 2)
+    succeeded(await http.put(path, '"first"', TTL))
+  })
+  afterEach(async () => {
+    await cluster.stop()
+  })
+
+  async function restartWith (offsetMicros: number): Promise<void> {
+    await cluster.stopNode(2)
+    cluster.world.machines[2]!.wall.offsetMicros = offsetMicros
+    await cluster.startNode(2)
+  }
+
+  it("isn't replaced by a PUT before it has expired", async () => {
+    await restartWith(WRONG_MICROS)
+    const { status } = await http.put(path, '"second"', TTL)
+
+    expect([status, (await HttpClient.of(cluster, 0).get(path)).text]).to.deep.equal([200, '["first"]'])
+  })
+
+  it("isn't opened by an expired link", async () => {
+    const chats = await (await cluster.operator()).openStream('chats')
+    const link = await chats.link('ada', { until: new Date(cluster.now() + 5_000) })
+    await cluster.sleep(120_000)
+    await restartWith(-WRONG_MICROS)
+
+    expect((await http.get(link.slice('/v1/'.length))).status).to.equal(403)
+  })
+})
+
 describe('a key at a path of its own, after a restore', () => {
   it('has the state of its restored records, and refuses the offsets of lost ones', async () => {
     const location = '/virtual/keys'

@@ -194,6 +194,7 @@ export class HttpGateway {
       await answerPreflight(route, reply)
       return
     }
+    await this.#learnTime()
     const link = parameterOf({ query }, LINK_PARAMETER)
     const isRead = request.method === 'GET' || request.method === 'HEAD'
     const caller = link == null
@@ -217,6 +218,16 @@ export class HttpGateway {
       query,
       hasEnvelopes: route === 'records'
     })
+  }
+
+  /**
+   * Logins, links and keys expire by this node's clock. A node that has just started doesn't know yet whether that
+   * clock is wrong, so it compares the clock with the others as soon as it can reach them.
+   */
+  async #learnTime (): Promise<void> {
+    const { catchUpGate, clockCheck } = this.#runtime
+    await catchUpGate.passed()
+    await clockCheck.compareIfUnknown()
   }
 
   /** Returns false for a caller that a foreign page can act as. Such a page can create a key, and log in with it. */

@@ -1,5 +1,6 @@
 /** The parts of a node that the HTTP API uses. */
 import type { Access } from '../../access/access.js'
+import type { ClockCheck } from '../../actors/maintenance/clock-check.js'
 import type { StreamHeads } from '../../actors/sealed/stream-heads.js'
 import type { Clock } from '../../base/clock.js'
 import type { Events } from '../../base/events.js'
@@ -34,6 +35,7 @@ export interface HttpRuntime {
   readonly clusterLevel: ClusterLevel
   readonly catalogStream: Pick<CatalogStream, 'catchUp' | 'recheck' | 'submit'>
   readonly catchUpGate: Pick<CatchUpGate, 'passed'>
+  readonly clockCheck: Pick<ClockCheck, 'compareIfUnknown'>
   readonly heads: Pick<StreamHeads, 'mayHaveEnded' | 'of'>
   /** a client with the node's key, which may read everything. So each route has to check its caller's permission */
   readonly client: CoreClient

@@ -7,6 +7,7 @@ import {
   NodeNeededError,
   QuotaError
 } from '../../src/base/errors.js'
+import { ShardManager } from '../../src/actors/lifecycle/shard-manager.js'
 import { fromText, idToHash } from '../../src/chain/index.js'
 import { headerTerm } from '../../src/chain/records/selector.js'
 import { indexHashOf, pairOf } from '../../src/storage/segments/key-pairs.js'
@@ -14,6 +15,7 @@ import { HASH_BYTES } from '../../src/storage/segments/packed-pairs.js'
 import { collect } from '../client/support.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { VirtualCluster } from '../cluster/virtual-cluster.js'
+import { patch } from '../simulation/patch.js'
 import type { Client, Stream, StreamSettings } from '../../src/api/surface.js'
 
 const SEGMENT_BYTES = 64 * 1024
@@ -596,5 +598,39 @@ describe('an indexed stream in the archive', () => {
       await eventually('the drain is finished', async () => (await neededOf(former[0]!)).length === 0)
       expect(await search(stream, 3)).to.deep.equal(ofCustomer(3, EVENTS))
     })
+  })
+})
+
+describe('a node that was down while its open segment was archived', () => {
+  it("doesn't build that segment's index from its incomplete copy", async () => {
+    const cluster = await VirtualCluster.start(3, { hasArchive: true })
+    // The node normally deletes such a copy within moments, but may build the index first.
+    const undo = patch(ShardManager.prototype, 'retire', retire =>
+      async function (this: ShardManager, owner) {
+        await cluster.sleep(20_000)
+        await retire.call(this, owner)
+      })
+    try {
+      const client = await cluster.operator()
+      await client.cluster.archive.enable({ keepLocalMs: 0 })
+      const stream = await client.createStream('shop', { segmentBytes: SEGMENT_BYTES, keyIndex: true })
+      await stream.append({ key: 'first', value: 'first' }, { ack: 'all' })
+      const master = cluster.indexOf((await cluster.masterOf(client, stream)).peerId)
+      const late = (master + 1) % 3
+      await cluster.stopNode(late)
+      for (let number = 0; number < 40; number++) {
+        await stream.append({ key: 'ada', value: `${number} `.padEnd(EVENT_BYTES, 'x') })
+      }
+      await client.cluster.archive.flush({ stream: stream.id })
+      await cluster.sleep(30_000)
+      await cluster.startNode(late)
+      await cluster.sleep(90_000)
+      await cluster.stopNode(master)
+
+      expect(await collect(stream.stream({ key: 'ada' }))).to.have.length(40)
+    } finally {
+      undo()
+      await cluster.stop()
+    }
   })
 })

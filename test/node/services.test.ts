@@ -95,7 +95,7 @@ function appendServiceOf (shards: object, access = openAccess()): NodeAppendServ
     clock: systemClock,
     addressesOf: () => [],
     evictedProducers: { recall: () => ({}) },
-    clockCheck: { compareIfUnknown: () => undefined },
+    clockCheck: { compareIfUnknown: () => undefined, compareOnce: () => undefined },
     findMaster: async () => undefined
   })
 }
@@ -147,7 +147,7 @@ describe('a node without a shard of the segment that contains a repeated append'
       clock: systemClock,
       addressesOf: () => [],
       evictedProducers: { recall: () => ({}) },
-      clockCheck: { compareIfUnknown: () => undefined },
+      clockCheck: { compareIfUnknown: () => undefined, compareOnce: () => undefined },
       findMaster: async () => undefined
     })
     const ack = await service.append({

@@ -49,6 +49,8 @@ export class ClockCheck {
   #reportedAtMs = -Infinity
   /** the comparison for which the last caller of `compareIfUnknown` still waits */
   #awaited: Promise<void> | undefined
+  /** the comparison of `compareOnce`, which is undefined again when it has ended */
+  #once: { comparing: Promise<void> | undefined } | undefined
   readonly #comparing = new SingleFlight(async () => {
     await this.compare()
     if (this.#agreedAheadMs == null) {
@@ -111,6 +113,23 @@ export class ClockCheck {
     }
 
     return this.#awaited
+  }
+
+  /**
+   * Like `compareIfUnknown`, but all callers share one comparison. Returns undefined after it, even if it has failed,
+   * so that callers don't keep waiting while most nodes are unreachable.
+   */
+  compareOnce (): Promise<void> | undefined {
+    if (this.#once == null) {
+      const comparing = this.compareIfUnknown()
+      const forget = (): void => {
+        this.#once = { comparing: undefined }
+      }
+      this.#once = { comparing }
+      comparing?.then(forget, forget)
+    }
+
+    return this.#once.comparing
   }
 
   /** Returns true if the clock is good. Compares the clocks again if the last result is too old. */

@@ -55,13 +55,13 @@ describe('a node that has just started', () => {
     await world.stop()
   })
 
-  async function start (): Promise<void> {
+  async function start (ownIndex = 2): Promise<void> {
     own = systemClock
     world = await ShardWorld.start(3, {
       repairDelayMs: 300,
-      clockOf: index => index === 2 ? own : systemClock
+      clockOf: index => index === ownIndex ? own : systemClock
     })
-    node = world.nodes[2]!
+    node = world.nodes[ownIndex]!
     orders = await world.createStream('orders', 3)
   }
 
@@ -90,6 +90,24 @@ describe('a node that has just started', () => {
     await stopped.advance(65_000)
     // No node can provide the open segment, whose shard this node has lost too.
     expect(node.runtime.repairer.missing).to.deep.equal({ soon: 1, inVain: 1 })
+  })
+
+  it('reports after a minute that it has lost the only copy of a stream, which no node lists any longer', async () => {
+    await start(0)
+    await world.fill(await world.createStream('single', 1), 0, [node])
+    await world.fill(orders, 0, world.nodes)
+    const stopped = new ManualClock()
+    own = stopped
+    await node.wipe()
+    await node.start()
+    await eventually('it has copied the other stream', async () => {
+      await stopped.advance(100)
+      return node.state(world.segment(orders, 0)) === 'sealed'
+    })
+    expect(node.runtime.reconciler.countUnlisted(), 'at first').to.equal(0)
+
+    await stopped.advance(65_000)
+    expect(node.runtime.reconciler.countUnlisted()).to.equal(1)
   })
 
   it('waits a minute for the rest of a partial copy, and no longer', async () => {

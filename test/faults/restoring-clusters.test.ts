@@ -120,6 +120,11 @@ describe('a restore of a whole cluster', () => {
     )
     expect((await listed()).map(({ state }) => state)).to.deep.equal(Array(3).fill('not restored'))
     expect(await (await fetch(`${cluster.node(0).metrics}/readyz`)).text()).to.contain('waiting for `catenary restore`')
+    const { stdout: status } = await runCommand(cluster, ['status'])
+    expect(status).to.match(/^Needs attention: \d+ streams have not been restored/)
+    expect(status).to.contain('These streams are not restored yet: flights/0, flights/1, flights/2, ')
+    expect(status).to.contain('An operator restores them with: catenary restore DIRECTORY')
+    expect(status).not.to.contain('too few copies')
     for (const name of ['flights', 'trimmed']) {
       expect((await runCommand(cluster, ['read', name], { connect })).stderr)
         .to.match(new RegExp(`^catenary: NotRestored: Stream ${name} is not restored yet: .*: catenary restore `, 'm'))

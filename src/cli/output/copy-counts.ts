@@ -55,6 +55,16 @@ export function streamsAtRisk (counts: readonly CopyCount[]): CopyCount[] {
     .sort((a, b) => compareNames(a.name, b.name))
 }
 
+/** Returns true if a stream is only in a backup so far. */
+export function isUnrestored ({ awaitsRestore }: CopyCount): boolean {
+  return awaitsRestore === true
+}
+
+/** Returns true if a stream lacks copies, and doesn't wait for a restore. */
+export function isShort (count: CopyCount): boolean {
+  return count.shortSegments > 0 && !isUnrestored(count)
+}
+
 /** Describes the copies of one stream, such as `1 of 3; 4 of 5 segments have too few`. */
 export function describeCopies (count: CopyCount): string {
   const { copies, wanted, segments, shortSegments, archivedSegments, zoneMajority } = count
@@ -75,14 +85,24 @@ export function describeCopies (count: CopyCount): string {
 /** Returns a paragraph for each kind of risk that these streams have. */
 export function describeRisks (counts: readonly CopyCount[]): string[] {
   const atRisk = streamsAtRisk(counts)
-  const short = atRisk.filter(({ shortSegments }) => shortSegments > 0)
+  const unrestored = atRisk.filter(isUnrestored)
+  const short = atRisk.filter(isShort)
   const lopsided = atRisk.filter((count): count is Lopsided => count.zoneMajority != null)
-  const paragraphs = short.length === 0 ? [] : [describeShort(short)]
+  const paragraphs = [
+    ...unrestored.length === 0 ? [] : [describeUnrestored(unrestored)],
+    ...short.length === 0 ? [] : [describeShort(short)]
+  ]
   for (const ofZone of groupBy(lopsided, count => JSON.stringify([count.zoneMajority, mayBeHalf(count)])).values()) {
     paragraphs.push(describeMajority(ofZone))
   }
 
   return paragraphs
+}
+
+function describeUnrestored (streams: readonly CopyCount[]): string {
+  const advice = 'An operator restores them with: catenary restore DIRECTORY'
+
+  return `${wrapped(`These streams are not restored yet: ${namesOf(streams)}.`)}\n${advice}`
 }
 
 function describeShort (short: readonly CopyCount[]): string {
@@ -98,15 +118,14 @@ function describeShort (short: readonly CopyCount[]): string {
 function describeMajority (streams: readonly Lopsided[]): string {
   const first = streams[0]!
   const { zone, isAvoidable } = first.zoneMajority
-  const names = streams.slice(0, NAMED_MAX).map(({ name }) => name).join(', ')
-  const more = streams.length > NAMED_MAX ? ' and more' : ''
+  const names = namesOf(streams)
   const advice = isAvoidable
     ? 'Unless a stream is assigned to its nodes, its copies move once nodes of the other zones are up and have space.'
     : 'To avoid that, use an odd replication and at least three zones, and add nodes to the smaller zones.'
   const copies = `of the copies of ${formatCount(streams.length, 'stream')}`
   const share = mayBeHalf(first) ? `At least half ${copies} are` : `A majority ${copies} is`
 
-  return wrapped(`${share} in ${zoneWords(zone)}: ${names}${more}. The failure of that zone can stop them. ${advice}`)
+  return wrapped(`${share} in ${zoneWords(zone)}: ${names}. The failure of that zone can stop them. ${advice}`)
 }
 
 /**
@@ -115,6 +134,12 @@ function describeMajority (streams: readonly Lopsided[]): string {
  */
 function mayBeHalf ({ wanted }: CopyCount): boolean {
   return wanted % 2 === 0
+}
+
+function namesOf (streams: readonly CopyCount[]): string {
+  const names = streams.slice(0, NAMED_MAX).map(({ name }) => name).join(', ')
+
+  return streams.length > NAMED_MAX ? `${names} and more` : names
 }
 
 function zoneWords (zone: string): string {

@@ -1,5 +1,6 @@
 /** Decides whether a cluster is healthy, for the first line of `catenary status`. */
 import { formatCount } from '../../base/format-count.js'
+import { isShort, isUnrestored } from './copy-counts.js'
 import { wrapped } from './table.js'
 import type { CopyCount, NodeReport } from '../../api/surface.js'
 import type { NodeStatus } from '../../protocols/admin/service.js'
@@ -52,7 +53,8 @@ export function findProblems (
   add(nodes.filter(cells => cells.some(({ status }) => status == null)).length, 'node', 'not responded')
   add(nodesWith(isCutOff), 'node', 'no connection to a running node')
   add(nodesWith(({ freeBytes }) => freeBytes < ROOM_BYTES_MIN), 'node', 'almost no free disk space')
-  add(counted.filter(({ shortSegments }) => shortSegments > 0).length, 'stream', 'too few copies')
+  add(counted.filter(isUnrestored).length, 'stream', 'not been restored')
+  add(counted.filter(isShort).length, 'stream', 'too few copies')
   add(shards.filter(isTroubled).length, 'copy', 'reported a problem', 'copies')
   add(counted.filter(count => count.zoneMajority?.isAvoidable === true).length, 'stream', 'too many copies in one zone')
   add(nodesWith(({ overloadedMs }) => overloadedMs != null), 'node', 'too much load')

@@ -91,7 +91,7 @@ export class CopyCensus {
    * Streams that the catalog doesn't name are left out.
    */
   async count (streams: readonly StreamId[]): Promise<CopyCount[]> {
-    const { members } = this.#options
+    const { catalog, members } = this.#options
     const subjects = [...new Set(streams)].flatMap(stream => this.#subjectOf(stream) ?? [])
     const countOf = ({ own, companion }: Subject): CopyCount => countCopies(own, companion, members.cells())
     const round = { silent: new Set<string>() }
@@ -101,8 +101,11 @@ export class CopyCensus {
     const first = new Map(subjects.map(subject => [subject, countOf(subject)]))
     const doubtful = new Set([...first].filter(([, count]) => isAtRisk(count)).map(([subject]) => subject))
     await this.#askAll([...doubtful], round)
+    const counts = [...first].map(([subject, count]) => doubtful.has(subject) ? countOf(subject) : count)
 
-    return [...first].map(([subject, count]) => doubtful.has(subject) ? countOf(subject) : count)
+    return counts.map(count =>
+      count.shortSegments > 0 && catalog.awaitsRestore(count.stream) ? { ...count, awaitsRestore: true } : count
+    )
   }
 
   /**

@@ -77,8 +77,9 @@ export class KafkaClient {
     this.#host = cluster.newHost(signer.peerId)
   }
 
-  async describe (topic: string): Promise<Described[]> {
-    const { brokers = [], topics } = await this.askAny('Metadata', 9, { topics: [{ name: topic }] })
+  /** @param node - the node to ask. By default, the nodes take turns */
+  async describe (topic: string, node?: number): Promise<Described[]> {
+    const { brokers = [], topics } = await this.askAny('Metadata', 9, { topics: [{ name: topic }] }, node)
     const isUp = (id: number): boolean => brokers.some(({ nodeId }) => nodeId === id)
 
     return (topics![0]!.partitions ?? []).map(({ leaderId, replicaNodes = [], isrNodes = [] }) => ({
@@ -194,7 +195,8 @@ export class KafkaClient {
   async #sendLostRecords (sending: Sending, formerLeader: number): Promise<void> {
     const { topic, partition, batches } = sending
     await systemClock.delay(ARRIVAL_MS)
-    const { leader } = (await this.describe(topic))[partition]!
+    // Without gossip, a node that has no copy names a new partition's first leader for ten seconds.
+    const { leader } = (await this.describe(topic, formerLeader))[partition]!
     if (leader === formerLeader) {
       throw new Error('The leader has reset the connection of a producer with acks=0')
     }
@@ -272,10 +274,15 @@ export class KafkaClient {
     }
   }
 
-  async askAny<Name extends ApiName> (name: Name, version: number, request: object): Promise<ResponseOf<Name>> {
+  async askAny<Name extends ApiName> (
+    name: Name,
+    version: number,
+    request: object,
+    node?: number
+  ): Promise<ResponseOf<Name>> {
     const kafka = await eventually(
       'a node accepts a Kafka client',
-      async () => await this.connect(this.#turn++ % this.#cluster.size)
+      async () => await this.connect(node ?? this.#turn++ % this.#cluster.size)
     )
     try {
       return await kafka.ask(name, version, request)

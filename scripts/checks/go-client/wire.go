@@ -116,7 +116,7 @@ func (c *Client) lookup(key *pb.LookupKey) (*pb.LookupAnswer, error) {
 // Create returns the id of a new stream.
 func (c *Client) Create(name string, segmentBytes uint64) ([]byte, error) {
 	request := &pb.CreateStreamRequest{Nonce: make([]byte, 16), Settings: &pb.Settings{
-		Name: name, Replication: 3, SegmentBytes: segmentBytes, FrameBytesMax: 1 << 20, Durability: "sync",
+		Name: name, Replication: 3, SegmentBytes: segmentBytes, BatchBytesMax: 1 << 20, Durability: "sync",
 	}}
 	rand.Read(request.Nonce)
 	result := &pb.AdminResult{}

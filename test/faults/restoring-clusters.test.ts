@@ -121,10 +121,13 @@ describe('a restore of a whole cluster', () => {
     expect((await listed()).map(({ state }) => state)).to.deep.equal(Array(3).fill('not restored'))
     expect(await (await fetch(`${cluster.node(0).metrics}/readyz`)).text()).to.contain('waiting for `catenary restore`')
     const { stdout: status } = await runCommand(cluster, ['status'])
-    expect(status).to.match(/^Needs attention: \d+ streams have not been restored/)
-    expect(status).to.contain('These streams are not restored yet: flights/0, flights/1, flights/2, ')
-    expect(status).to.contain('An operator restores them with: catenary restore DIRECTORY')
-    expect(status).not.to.contain('too few copies')
+    expect(status).to.match(/^Needs attention: 8 streams have not been restored/)
+    expect(status).to.contain([
+      'These streams are not restored yet: flights/0, flights/1, flights/1/groups/billing, flights/2,',
+      '  flights/2/groups/billing, flights/groups/billing, prices, trimmed.',
+      'An operator restores them with: catenary restore DIRECTORY'
+    ].join('\n'))
+    expect(status, 'the streams with too few copies').not.to.match(/^- (flights|prices|trimmed)/m)
     for (const name of ['flights', 'trimmed']) {
       expect((await runCommand(cluster, ['read', name], { connect })).stderr)
         .to.match(new RegExp(`^catenary: NotRestored: Stream ${name} is not restored yet: .*: catenary restore `, 'm'))

@@ -284,7 +284,7 @@ describe('reading a stream', () => {
   for (
     const [what, change, reason] of [
       ['data', (bytes: Buffer) => {
-        bytes[135] = 0xff
+        bytes[135] = (bytes[135] ?? 0) ^ 0xff
       }, /hashes of the records/],
       ['a hash', (bytes: Buffer) => {
         bytes[96 + 5] = (bytes[96 + 5] ?? 0) ^ 1

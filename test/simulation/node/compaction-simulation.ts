@@ -111,13 +111,14 @@ export class CompactionSimulation extends CalmCluster {
     if (this.#mistakes.length === 0 && random(this.random) < 0.2) {
       // the segment is sealed after the maximum lag, and compacted after the minimum one
       await this.pass(2 * LAG_MS + HEAL_MS)
+      // The horizon may stay below the end, because a master skips a compaction that would remove nothing.
       this.coverage.count('automatic compactions')
     } else {
       await this.until(this.#compact(prices))
+      const horizon = (await this.until(prices.compaction()))?.horizon ?? 0
+      must(horizon >= end, () => `the stream ends at height ${end}, and is only compacted below ${horizon}`)
     }
-    const horizon = (await this.until(prices.compaction()))?.horizon ?? 0
-    must(horizon >= end, () => `the stream ends at height ${end}, and is only compacted below ${horizon}`)
-    await this.until(this.#check(prices))
+    await this.until(this.#check(prices, end))
     await this.pass(HEAL_MS, () => this.#differing(this.#followed) == null && this.#unhandled() == null)
     must(this.#differing(this.#followed) == null, () => `a following reader has ${this.#differing(this.#followed)}`)
     must(this.#unhandled() == null, () => `the group hasn't handled the last record of ${this.#unhandled()}`)
@@ -202,14 +203,18 @@ export class CompactionSimulation extends CalmCluster {
     )
   }
 
-  /** Reads the stream from its start, while nothing is written. */
-  async #check (stream: Stream): Promise<void> {
-    const horizon = (await stream.compaction())?.horizon ?? 0
+  /**
+   * Reads the stream from its start, while nothing is written.
+   *
+   * @param uniqueBelow - the height below which no key may have several records; by default, the horizon
+   */
+  async #check (stream: Stream, uniqueBelow?: number): Promise<void> {
+    const limit = uniqueBelow ?? (await stream.compaction())?.horizon ?? 0
     const read: State = new Map()
     for await (const block of (await this.#open(103 + this.#count++)).prices.stream()) {
       const [key, value] = entryOf(block)
       must(key !== ERASED, () => `a reader got the erased record at height ${block.height}`)
-      must(block.height >= horizon || !read.has(key), () => `${key} has several records below the horizon`)
+      must(block.height >= limit || !read.has(key), () => `${key} has several records below height ${limit}`)
       read.set(key, value)
     }
     must(this.#differing(read) == null, () => `a new reader has ${this.#differing(read)}`)

@@ -15,6 +15,7 @@ const TURNS_MAX = 20
 const LYING_SEED = 864
 /**
  * - 157: a new partition was reported as missing, because one node hadn't read about it yet
+ * - 206: the simulation expected a compaction that would have removed nothing
  * - 222: the simulation stopped a node for an erasure before another node's lost shards were replaced
  * - 391: a block was reported as missing, because a node didn't know about its segment
  * - 498: a recovery failed, because a concurrent one had made a node begin to copy the segment
@@ -22,7 +23,7 @@ const LYING_SEED = 864
  * - 1698: a group had read ahead of its members, and never noticed that a recovery had cut off those blocks
  * - 4214: a node that restarted followed a liar's epoch twice, and the other one needed a day to catch up
  */
-const FAILED_ONCE = [157, 222, 391, 498, 1394, 1698, 1998, 4214]
+const FAILED_ONCE = [157, 206, 222, 391, 498, 1394, 1698, 1998, 4214]
 
 describe('simulated nodes', () => {
   const outcomes: NodeOutcome[] = []

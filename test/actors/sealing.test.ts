@@ -49,6 +49,7 @@ describe("a segment whose successor exceeds the stream's quota", () => {
 
     return new Sealing({
       clock,
+      compareClocks: () => undefined,
       log: memoryLog(),
       stream: 'a stream',
       self: 'this node',

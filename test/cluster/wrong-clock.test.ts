@@ -31,6 +31,16 @@ describe("a stream's master that has just started", () => {
     expect(timestamp / 1000).to.be.closeTo(cluster.now(), 1_000)
   })
 
+  it('gives its first seal the time of most nodes too, which the later records would keep', async () => {
+    cluster.world.machines[master]!.wall.offsetMicros = 5 * HOUR_MS * 1000
+    const altering = stream.alter({ segmentBytes: 32 * 1024 * 1024 })
+    await cluster.startNode(master)
+    await altering
+    const { timestamp } = await stream.fetch((await stream.append('after')).token)
+
+    expect(timestamp / 1000).to.be.closeTo(cluster.now(), 1_000)
+  })
+
   it("only lets the first append wait if it can't reach the other nodes", async () => {
     const own = cluster.file.nodes[master]!.peerId
     cluster.file.nodes.filter(({ peerId }) => peerId !== own).forEach(({ peerId }) => {

@@ -214,9 +214,7 @@ export class ErasureSimulation {
       }
       if (acts) {
         this.#log(reportLines(report).slice(0, -1).join('\n'))
-        for (const place of left) {
-          await this.#act(ticket, place)
-        }
+        await this.#actOnAll(ticket, left)
       }
     }
     this.#checkDone()
@@ -249,16 +247,28 @@ export class ErasureSimulation {
     }
   }
 
-  /** Does what a line of a report asks of a person. */
+  /** Does what the lines of a report ask of people. A backup may have several lines, but is only retired once. */
+  async #actOnAll (ticket: Ticket, places: readonly ErasurePlace[]): Promise<void> {
+    const retired = new Set<string>()
+    for (const place of places) {
+      if (retired.has(place.name)) {
+        continue
+      }
+      if (place.kind === 'backup' && await this.#site.retire(place.name.split(' ').at(-1)!)) {
+        this.#count('asked: backup forget')
+        retired.add(place.name)
+      } else if (place.state === 'action') {
+        await this.#act(ticket, place)
+      }
+    }
+  }
+
+  /** Does what a line in the state `action` asks of a person. */
   async #act (ticket: Ticket, place: ErasurePlace): Promise<void> {
     const site = this.#site
-    const { kind, name, state, detail } = place
+    const { kind, name, detail } = place
     const [, command, argument = ''] = /catenary (stream erase|node forget|archive discard) (\S+)/.exec(detail) ?? []
-    if (kind === 'backup' && await site.retire(name.split(' ').at(-1)!)) {
-      this.#count('asked: backup forget')
-    } else if (state !== 'action') {
-      return
-    } else if (command != null) {
+    if (command != null) {
       this.#count(`asked: ${command}`)
       await this.#runCommand(ticket, command, argument)
     } else if (detail.includes('Repeat the erasure')) {

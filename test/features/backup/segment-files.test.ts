@@ -28,6 +28,8 @@ describe('the files of segments in a backup', () => {
     folder = await BackupFolder.claim(store, chain.stream)
   })
 
+  const retained = async (unsearched: readonly string[] = [], existing = [chain.stream]): Promise<unknown> =>
+    await retainedErasures(folder, new Set(unsearched), new Set(existing))
   const append = (): Frame => chain.append([`record ${chain.end}.`])
   const writerOf = async (number: number, options: Partial<SegmentWriterOptions> = {}): Promise<SegmentWriter> =>
     new SegmentWriter(folder, {
@@ -197,20 +199,48 @@ describe('the files of segments in a backup', () => {
     const { untilMs } = store.objects.get(keysWith(0)[0]!)!.lock!
     await erase(0)
     await watchErasures(folder, [{ stream, files: [stream], since: 7 }])
-    expect(await retainedErasures(folder, new Set())).to.deep.equal([{ stream, since: 7, lockedUntil: untilMs * 1000 }])
+    expect(await retained()).to.deep.equal([{ stream, since: 7, lockedUntil: untilMs * 1000 }])
 
     store.versions = store.versions.map(version => ({ ...version, lock: undefined }))
     store.versioning = { refusesDeletions: true }
-    expect(await retainedErasures(folder, new Set())).to.deep.equal([{ stream, since: 7, lockedUntil: 0 }])
+    expect(await retained()).to.deep.equal([{ stream, since: 7, lockedUntil: 0 }])
 
     store.versioning = { lockMs: 60_000 }
-    expect(await retainedErasures(folder, new Set())).to.deep.equal([])
+    expect(await retained()).to.deep.equal([])
     await chain.seal([0, 1, 2])
     await copy(0)
-    expect([await retainedErasures(folder, new Set()), countRetained(await removeRetained(store))]).to.deep.equal([
+    expect([await retained(), countRetained(await removeRetained(store))]).to.deep.equal([
       [],
       1
     ])
+  })
+
+  it('hold an erasure back for the version of a file that was rewritten while it had unsearched records', async () => {
+    const { stream } = chain
+    store.versioning = { lockMs: 60_000 }
+    append()
+    append()
+    await copy(0)
+    await watchErasures(folder, [{ stream, files: [stream], since: 7 }])
+    expect(await retained([stream])).to.deep.equal([])
+
+    await erase(0)
+    store.versions = []
+    const [key] = keysWith(1)
+    const { untilMs } = store.objects.get(key!)!.lock!
+    await store.remove(key!)
+    expect(await retained()).to.deep.equal([{ stream, since: 7, lockedUntil: untilMs * 1000 }])
+  })
+
+  it("hold the search of a purged stream back for other purged streams' versions, which may be its own", async () => {
+    store.versioning = { refusesDeletions: true }
+    append()
+    await copy(0)
+    await store.remove(keysWith(0)[0]!)
+    await watchErasures(folder, [{ stream: 'purged', files: ['purged'], since: 7 }])
+
+    expect(await retained([], [])).to.deep.equal([{ stream: 'purged', since: 7, lockedUntil: 0 }])
+    expect(await retained([], [chain.stream])).to.deep.equal([])
   })
 
   it('lose erased data after a run that was killed between the copy and the deletion', async () => {

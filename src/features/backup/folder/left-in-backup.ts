@@ -54,11 +54,17 @@ export async function erasuresIn (
   )
   const ofRestore = { stream: state.cluster, since: await formerRunsSince(folder, state) ?? Infinity }
   const unsearched = [...found, ofRestore].filter(({ since }) => since < Infinity)
-  const retained = await retainedErasures(folder, new Set(unsearched.map(({ stream }) => stream)))
+  const { byId } = partOf(state, streams)
+  const retained = await retainedErasures(folder, new Set(unsearched.map(({ stream }) => stream)), byId)
   const left = [...unsearched, ...retained].sort((a, b) => a.since - b.since)
 
   // The streams for which the report has no room count as not erased at all.
   return { erasedBelow: left[LEFT_MAX]?.since ?? state.end, left: left.slice(0, LEFT_MAX) }
+}
+
+/** Returns true if a stream has had records that one of its searches couldn't see. */
+export function mayBeUnsearched (state: CatalogState, stream: StreamId, steps: readonly Step[]): boolean {
+  return partOf(state, recoveries).has(stream) || steps.some(({ value }) => value > 0)
 }
 
 class UnsearchedFinder {
@@ -75,10 +81,10 @@ class UnsearchedFinder {
 
   /** Returns the height at which the first search became due that couldn't see all records here; Infinity if none. */
   async since (stream: StreamId, steps: readonly Step[]): Promise<Height> {
-    const isRecovered = partOf(this.#state, recoveries).has(stream)
-    if (!isRecovered && steps.every(({ value }) => value === 0)) {
+    if (!mayBeUnsearched(this.#state, stream, steps)) {
       return Infinity
     }
+    const isRecovered = partOf(this.#state, recoveries).has(stream)
     const seals = await this.#folder.seals(stream)
     const files = await this.#filesOf(stream, seals)
     // The records that the stream has at present are no reason to wait, even if a restore has brought them back.

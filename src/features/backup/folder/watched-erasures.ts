@@ -1,11 +1,14 @@
 /**
  * The erasures whose data a bucket may still have in versions of deleted files. A version can't be read, so each one
- * counts that was uploaded before the backup had applied the erasure. The file `watched-erasures` has these times.
+ * counts that was uploaded while a file of the backup could still have the data. The file `watched-erasures` says until
+ * when that was.
  */
+import { isDeepStrictEqual } from 'node:util'
 import { timeOfObjectId } from '../../archive/store/layout.js'
 import { lockEndsOf } from '../../archive/store/retained.js'
 import { systemClock } from '../../../base/clock.js'
 import { groupBy } from '../../../base/group-by.js'
+import { inParallel } from '../../../base/in-parallel.js'
 import { fromText, toText } from '../../../chain/index.js'
 import { partOf } from '../../../cluster/state/catalog-state.js'
 import { members } from '../../../cluster/state/members.js'
@@ -16,14 +19,15 @@ import type { Height, StreamId, Timestamp } from '../../../chain/index.js'
 import type { LeftInBackup } from '../../../chain/pb/catalog.pb.js'
 import type { CatalogState } from '../../../cluster/state/catalog-state.js'
 import type { BackupFolder } from './backup-folder.js'
+import type { RetainedFiles } from './retained-files.js'
 
 const KEY = 'watched-erasures'
 /** matches the names of the files with records */
 const ID_OF_FILE = /-([0-9a-f]{30})\.(?:segment|frames|part)$/
 
 /**
- * The erasures of one stream that one run has applied. With the cluster's id as its stream, an entry is about all
- * erasures after a restore, and about the files of all streams.
+ * The erasures or searches of one stream that one run has applied. With the cluster's id as its stream, an entry is
+ * about all erasures after a restore, and about the files of all streams.
  */
 export interface WatchedErasures {
   readonly stream: StreamId
@@ -31,17 +35,20 @@ export interface WatchedErasures {
   readonly files: readonly StreamId[]
   /** they became due at this height in the catalog, or later */
   readonly since: Height
-  readonly appliedAt: Timestamp
+  /**
+   * When no file had the data any longer. It is undefined while the files have records that a search couldn't see,
+   * because a file that is rewritten for another erasure keeps those records.
+   */
+  readonly cleanAt?: Timestamp
 }
 
 /** Begins to watch erasures that have just been applied to the files. */
 export async function watchErasures (
   folder: BackupFolder,
-  applied: ReadonlyArray<Omit<WatchedErasures, 'appliedAt'>>
+  applied: ReadonlyArray<Omit<WatchedErasures, 'cleanAt'>>
 ): Promise<void> {
   if (applied.length > 0) {
-    const appliedAt = systemClock.nowMicros()
-    await writeWatched(folder, [...await readWatched(folder), ...applied.map(one => ({ ...one, appliedAt }))])
+    await writeWatched(folder, [...await readWatched(folder), ...applied])
   }
 }
 
@@ -69,47 +76,75 @@ export async function formerRunsSince (folder: BackupFolder, state: CatalogState
  * Deletes the versions that watched erasures wait for, as far as the bucket allows, and reports the others.
  *
  * @param unsearched - the streams whose older runs are still to expire. Their files will become versions then
+ * @param existing - the streams that the catalog knows
  */
 export async function retainedErasures (
   folder: BackupFolder,
-  unsearched: ReadonlySet<StreamId>
+  unsearched: ReadonlySet<StreamId>,
+  existing: Pick<ReadonlySet<StreamId>, 'has'>
 ): Promise<LeftInBackup[]> {
-  const watched = await readWatched(folder)
+  const now = systemClock.nowMicros()
+  const before = await readWatched(folder)
+  const watched = before.map(one => unsearched.has(one.stream) ? one : { ...one, cleanAt: one.cleanAt ?? now })
+  const mayHaveData = (version: ListedObject, { cleanAt = Infinity }: WatchedErasures): boolean =>
+    uploadTimeOf(version) <= cleanAt
+  const finder = new VersionFinder(folder, existing)
   const stillWatched: WatchedErasures[] = []
   const left: LeftInBackup[] = []
   for (const [stream, own] of groupBy(watched, ({ stream }) => stream)) {
-    const streams = stream === folder.cluster ? [undefined] : own.flatMap(({ files }) => files)
-    const versions = await versionsWithRecords(folder, streams)
-    const waiting = own.filter(({ appliedAt }) => versions.length > 0 && uploadTimeOf(versions[0]!) < appliedAt)
-    stillWatched.push(...unsearched.has(stream) ? own : waiting)
+    const versions = await finder.versionsOf(stream, own.flatMap(({ files }) => files))
+    const waiting = own.filter(one => versions.length > 0 && mayHaveData(versions[0]!, one))
+    stillWatched.push(...own.filter(one => unsearched.has(stream) || waiting.includes(one)))
     if (waiting.length > 0) {
-      const newest = versions.findLast(version => uploadTimeOf(version) < waiting.at(-1)!.appliedAt)!
+      const newest = versions.findLast(version => mayHaveData(version, waiting.at(-1)!))!
       const [firstMs, lastMs] = await lockEndsOf(folder.store, [versions[0]!, newest]) as [number, number]
       const isLocked = firstMs * 1000 > systemClock.nowMicros()
       left.push({ stream, since: waiting[0]!.since, lockedUntil: isLocked ? Math.max(firstMs, lastMs) * 1000 : 0 })
     }
   }
-  if (stillWatched.length < watched.length) {
+  if (!isDeepStrictEqual(stillWatched, before)) {
     await writeWatched(folder, stillWatched)
   }
 
   return left
 }
 
-/** Returns the versions that can't be deleted yet, the oldest first. @param streams - undefined stands for all */
-async function versionsWithRecords (
-  folder: BackupFolder,
-  streams: ReadonlyArray<StreamId | undefined>
-): Promise<ListedObject[]> {
-  const versions: Array<readonly ListedObject[]> = []
-  for (const stream of new Set(streams)) {
-    versions.push([...(await removeRetained(folder.store, stream)).values()].flat())
+/** Deletes the versions of files with records as far as the bucket allows, and finds the others. */
+class VersionFinder {
+  readonly #folder: BackupFolder
+  readonly #existing: Pick<ReadonlySet<StreamId>, 'has'>
+  #all: Promise<RetainedFiles> | undefined
+
+  constructor (folder: BackupFolder, existing: Pick<ReadonlySet<StreamId>, 'has'>) {
+    this.#folder = folder
+    this.#existing = existing
   }
 
-  return versions.flat().filter(({ key }) => ID_OF_FILE.test(key)).sort((a, b) => uploadTimeOf(a) - uploadTimeOf(b))
+  /** Returns the versions that can't be deleted yet, the oldest first. The parameters are as in `WatchedErasures`. */
+  async versionsOf (stream: StreamId, files: readonly StreamId[]): Promise<ListedObject[]> {
+    const retained = await this.#retainedOf(stream, files)
+    const versions = retained.flatMap(([, own]) => own).filter(({ key }) => ID_OF_FILE.test(key))
+
+    return versions.sort((a, b) => uploadTimeOf(a) - uploadTimeOf(b))
+  }
+
+  async #retainedOf (
+    stream: StreamId,
+    files: readonly StreamId[]
+  ): Promise<Array<[StreamId, readonly ListedObject[]]>> {
+    const { store, cluster } = this.#folder
+    if (stream !== cluster && this.#existing.has(stream)) {
+      const each = await inParallel([...new Set(files)], 1, async id => [...await removeRetained(store, id)])
+      return each.flat()
+    }
+    this.#all ??= removeRetained(store)
+
+    // The companion of a purged stream may be unknown by now, so the files of all purged streams count.
+    return [...await this.#all].filter(([id]) => stream === cluster || !this.#existing.has(id))
+  }
 }
 
-/** The time is by the clock of the backup's process, like `appliedAt`. */
+/** The time is by the clock of the backup's process, like `cleanAt`. */
 function uploadTimeOf ({ key }: ListedObject): Timestamp {
   return timeOfObjectId(ID_OF_FILE.exec(key)![1]!)
 }

@@ -1,0 +1,85 @@
+/** A bucket's lock keeps a backup's deleted files, also those with records that an erasure's search couldn't see. */
+import { expect } from 'chai'
+import { backup } from '../../src/features/backup/index.js'
+import { erasedInCluster } from '../cluster/erasure-reports.js'
+import { eventually } from '../cluster/eventually.js'
+import { mountStore } from '../cluster/memory-directory.js'
+import { VirtualCluster } from '../cluster/virtual-cluster.js'
+import type { Client, Stream } from '../../src/api/surface.js'
+import type { MemoryStore } from '../features/archive/memory-store.js'
+
+const BACKUP = '/virtual/locked'
+const SECRET = 'ada@example.com'
+const LOCK_MS = 100_000
+const ADA = { delayMs: 0, reference: 'ada' }
+
+describe('an erasure with a backup under an object lock', () => {
+  let cluster: VirtualCluster
+  let client: Client
+  let store: MemoryStore
+  let unmount: () => void
+  let orders: Stream
+
+  beforeEach(async () => {
+    cluster = await VirtualCluster.start(1)
+    client = await cluster.operator()
+    store = cluster.world.bucket.newMemory()
+    store.versioning = { lockMs: LOCK_MS }
+    unmount = mountStore(BACKUP, store)
+    orders = await create('orders')
+    await orders.append({ key: 'ada', value: SECRET })
+    await orders.append({ key: 'bob', value: 'bob' })
+    await backup(client, BACKUP)
+  })
+  afterEach(async () => {
+    unmount()
+    await cluster.stop()
+  })
+
+  async function create (name: string): Promise<Stream> {
+    return await client.createStream(name, { content: 'records', compression: 'none' })
+  }
+
+  /** Deletes the older runs. Returns the state of Ada's erasure, and the number of files that still have her data. */
+  async function afterLastRun (): Promise<[string, number]> {
+    await backup(client, BACKUP, { keep: 1 })
+    const { state } = await orders.erasures.report({ reference: ADA.reference })
+    const files = [...store.objects.values(), ...store.versions]
+
+    return [state, files.filter(({ data }) => Buffer.from(data).includes(SECRET)).length]
+  }
+
+  async function expectKeptUntilLockEnds (): Promise<void> {
+    expect(await afterLastRun()).to.deep.equal(['kept', 1])
+    await cluster.sleep(LOCK_MS)
+    expect(await afterLastRun()).to.deep.equal(['done', 0])
+  }
+
+  it('waits for a file with trimmed records that another erasure has rewritten', async () => {
+    const [, bob] = await orders.poll()
+    await orders.erase([bob!.token], { delayMs: 2 * LOCK_MS })
+    await orders.trim({ before: 'end' })
+    await orders.eraseKey('ada', ADA)
+    await cluster.sleep(10_000)
+    await backup(client, BACKUP)
+    await cluster.sleep(LOCK_MS)
+    await cluster.sleep(LOCK_MS)
+    await backup(client, BACKUP)
+
+    await expectKeptUntilLockEnds()
+  })
+
+  it("waits for the files of a purged stream with a pipeline's results, in which nothing could be erased", async () => {
+    await cluster.sleep(LOCK_MS)
+    const stop = new AbortController()
+    const onProgress = (upTo: unknown): void => Number(upTo) > 0 ? stop.abort() : undefined
+    await orders.pipe(await create('invoices'), { name: 'copy', onProgress, signal: stop.signal })
+    await backup(client, BACKUP)
+    await client.removeStream('invoices', { graceMs: 0 })
+    await eventually('it is purged', async () => (await client.listRemoved()).length === 0)
+    await orders.eraseKey('ada', ADA)
+    await erasedInCluster(orders)
+
+    await expectKeptUntilLockEnds()
+  })
+})

@@ -6,7 +6,7 @@ import { eventually } from '../cluster/eventually.js'
 import { mountStore } from '../cluster/memory-directory.js'
 import { VirtualCluster } from '../cluster/virtual-cluster.js'
 import type { Client, Stream } from '../../src/api/surface.js'
-import type { MemoryStore } from '../features/archive/memory-store.js'
+import type { MemoryStore, StoredObject } from '../features/archive/memory-store.js'
 
 const BACKUP = '/virtual/locked'
 const SECRET = 'ada@example.com'
@@ -40,13 +40,22 @@ describe('an erasure with a backup under an object lock', () => {
     return await client.createStream(name, { content: 'records', compression: 'none' })
   }
 
-  /** Deletes the older runs. Returns the state of Ada's erasure, and the number of files that still have her data. */
+  function filesWithSecret (): StoredObject[] {
+    return [...store.objects.values(), ...store.versions].filter(({ data }) => Buffer.from(data).includes(SECRET))
+  }
+
+  /** Returns the state of Ada's erasure, and the number of files that still have her data. */
+  async function outcome (): Promise<[string, number]> {
+    const { state } = await orders.erasures.report({ reference: ADA.reference })
+
+    return [state, filesWithSecret().length]
+  }
+
+  /** Deletes the older runs, and returns the outcome. */
   async function afterLastRun (): Promise<[string, number]> {
     await backup(client, BACKUP, { keep: 1 })
-    const { state } = await orders.erasures.report({ reference: ADA.reference })
-    const files = [...store.objects.values(), ...store.versions]
 
-    return [state, files.filter(({ data }) => Buffer.from(data).includes(SECRET)).length]
+    return await outcome()
   }
 
   async function expectKeptUntilLockEnds (): Promise<void> {
@@ -81,5 +90,19 @@ describe('an erasure with a backup under an object lock', () => {
     await erasedInCluster(orders)
 
     await expectKeptUntilLockEnds()
+  })
+
+  it('ends although later searches keep waiting for older runs', async () => {
+    await orders.trim({ before: 'end' })
+    await orders.eraseKey('ada', ADA)
+    for (let round = 0; round < 8; round++) {
+      await orders.trim({ before: 'end' })
+      await orders.eraseKey(`person ${round}`, { delayMs: 0, reference: `person-${round}` })
+      await orders.append({ key: 'bob', value: 'bob' })
+      await cluster.sleep(LOCK_MS / 4)
+      await backup(client, BACKUP, { keep: 2 })
+    }
+
+    expect(await outcome()).to.deep.equal(['done', 0])
   })
 })

@@ -29,7 +29,7 @@ describe('the files of segments in a backup', () => {
   })
 
   const retained = async (unsearched: readonly string[] = [], existing = [chain.stream]): Promise<unknown> =>
-    await retainedErasures(folder, new Set(unsearched), new Set(existing))
+    await retainedErasures(folder, new Map(unsearched.map(stream => [stream, 7])), new Set(existing))
   const append = (): Frame => chain.append([`record ${chain.end}.`])
   const writerOf = async (number: number, options: Partial<SegmentWriterOptions> = {}): Promise<SegmentWriter> =>
     new SegmentWriter(folder, {
@@ -198,7 +198,7 @@ describe('the files of segments in a backup', () => {
     await copy(0)
     const { untilMs } = store.objects.get(keysWith(0)[0]!)!.lock!
     await erase(0)
-    await watchErasures(folder, [{ stream, files: [stream], since: 7 }])
+    await watchErasures(folder, [{ stream, files: [stream], since: 7, below: 8 }])
     expect(await retained()).to.deep.equal([{ stream, since: 7, lockedUntil: untilMs * 1000 }])
 
     store.versions = store.versions.map(version => ({ ...version, lock: undefined }))
@@ -221,7 +221,7 @@ describe('the files of segments in a backup', () => {
     append()
     append()
     await copy(0)
-    await watchErasures(folder, [{ stream, files: [stream], since: 7 }])
+    await watchErasures(folder, [{ stream, files: [stream], since: 7, below: 8 }])
     expect(await retained([stream])).to.deep.equal([])
 
     await erase(0)
@@ -237,7 +237,7 @@ describe('the files of segments in a backup', () => {
     append()
     await copy(0)
     await store.remove(keysWith(0)[0]!)
-    await watchErasures(folder, [{ stream: 'purged', files: ['purged'], since: 7 }])
+    await watchErasures(folder, [{ stream: 'purged', files: ['purged'], since: 7, below: 8 }])
 
     expect(await retained([], [])).to.deep.equal([{ stream: 'purged', since: 7, lockedUntil: 0 }])
     expect(await retained([], [chain.stream])).to.deep.equal([])

@@ -55,7 +55,7 @@ export async function erasuresIn (
   const ofRestore = { stream: state.cluster, since: await formerRunsSince(folder, state) ?? Infinity }
   const unsearched = [...found, ofRestore].filter(({ since }) => since < Infinity)
   const { byId } = partOf(state, streams)
-  const retained = await retainedErasures(folder, new Set(unsearched.map(({ stream }) => stream)), byId)
+  const retained = await retainedErasures(folder, new Map(unsearched.map(({ stream, since }) => [stream, since])), byId)
   const left = [...unsearched, ...retained].sort((a, b) => a.since - b.since)
 
   // The streams for which the report has no room count as not erased at all.

@@ -35,6 +35,8 @@ export interface WatchedErasures {
   readonly files: readonly StreamId[]
   /** they became due at this height in the catalog, or later */
   readonly since: Height
+  /** they became due below this height */
+  readonly below: Height
   /**
    * When no file had the data any longer. It is undefined while the files have records that a search couldn't see,
    * because a file that is rewritten for another erasure keeps those records.
@@ -75,17 +77,20 @@ export async function formerRunsSince (folder: BackupFolder, state: CatalogState
 /**
  * Deletes the versions that watched erasures wait for, as far as the bucket allows, and reports the others.
  *
- * @param unsearched - the streams whose older runs are still to expire. Their files will become versions then
+ * @param unsearched - for each stream whose older runs are still to expire, the height in the catalog from which its
+ *   erasures wait for that. The files of these runs will become versions then
  * @param existing - the streams that the catalog knows
  */
 export async function retainedErasures (
   folder: BackupFolder,
-  unsearched: ReadonlySet<StreamId>,
+  unsearched: ReadonlyMap<StreamId, Height>,
   existing: Pick<ReadonlySet<StreamId>, 'has'>
 ): Promise<LeftInBackup[]> {
   const now = systemClock.nowMicros()
   const before = await readWatched(folder)
-  const watched = before.map(one => unsearched.has(one.stream) ? one : { ...one, cleanAt: one.cleanAt ?? now })
+  // With retention and regular erasures, some search of a stream always waits. The earlier erasures must end anyway.
+  const waitsForRuns = ({ stream, below }: WatchedErasures): boolean => below > (unsearched.get(stream) ?? Infinity)
+  const watched = before.map(one => waitsForRuns(one) ? one : { ...one, cleanAt: one.cleanAt ?? now })
   const mayHaveData = (version: ListedObject, { cleanAt = Infinity }: WatchedErasures): boolean =>
     uploadTimeOf(version) <= cleanAt
   const finder = new VersionFinder(folder, existing)
@@ -94,7 +99,7 @@ export async function retainedErasures (
   for (const [stream, own] of groupBy(watched, ({ stream }) => stream)) {
     const versions = await finder.versionsOf(stream, own.flatMap(({ files }) => files))
     const waiting = own.filter(one => versions.length > 0 && mayHaveData(versions[0]!, one))
-    stillWatched.push(...own.filter(one => unsearched.has(stream) || waiting.includes(one)))
+    stillWatched.push(...own.filter(one => waitsForRuns(one) || waiting.includes(one)))
     if (waiting.length > 0) {
       const newest = versions.findLast(version => mayHaveData(version, waiting.at(-1)!))!
       const [firstMs, lastMs] = await lockEndsOf(folder.store, [versions[0]!, newest]) as [number, number]

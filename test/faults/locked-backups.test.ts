@@ -105,4 +105,19 @@ describe('an erasure with a backup under an object lock', () => {
 
     expect(await outcome()).to.deep.equal(['done', 0])
   })
+
+  it('waits for a run that had copied the stream before it was trimmed and searched', async () => {
+    await orders.append({ key: 'bob', value: 'bob' })
+    store.before = async (operation, key) => {
+      if (operation === 'put' && key.startsWith(`streams/${orders.id}/`)) {
+        store.before = () => {}
+        await orders.trim({ before: 'end' })
+        await orders.eraseKey('ada', ADA)
+        await erasedInCluster(orders)
+      }
+    }
+    expect(await afterLastRun()).to.deep.equal(['in progress', 1])
+
+    await expectKeptUntilLockEnds()
+  })
 })

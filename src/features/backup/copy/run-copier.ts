@@ -21,7 +21,7 @@ import { beginCut, endCut } from './stream-cut.js'
 import { inCutOrder } from './cut-order.js'
 import { Pace } from './pace.js'
 import { copyWithCompanion } from './copy-compacted.js'
-import type { Settings, StreamId } from '../../../chain/index.js'
+import type { Height, Settings, StreamId } from '../../../chain/index.js'
 import type { CoreClient } from '../../../client/core-client.js'
 import type { BackedUpStream } from '../folder/manifest.js'
 import type { CopiedStream, CopyContext } from './copy-stream.js'
@@ -75,6 +75,8 @@ export class RunCopier {
   bytes = 0
   /** how long commits of transactions were paused in total, in ms */
   pausedMs = 0
+  /** a height that the catalog had reached before the run determined the end of any stream */
+  begunAt: Height = 0
   readonly #options: RunCopierOptions
   readonly #context: CopyContext
   /** when the current pause of commits began; undefined if there is none */
@@ -108,6 +110,7 @@ export class RunCopier {
   async copyAll (): Promise<CopiedRun<BackedUpStream, BackedUpStream>> {
     const { folder, catalog, state, signal } = this.#options
     await applyNew(catalog, state, signal)
+    this.begunAt = state.end
     this.recoveryKeys = partOf(state, recoveryKeys).current
     return await inCutOrder({
       list: async () => {

@@ -40,13 +40,15 @@ interface StoredFile {
  *
  * @param state - of the catalog, whose due erasures are applied to the backup's files
  * @param newest - the run that has just been written
+ * @param begunAt - the catalog's end when that run began
  */
 export async function erasuresIn (
   folder: BackupFolder,
   state: CatalogState,
-  newest: Manifest
+  newest: Manifest,
+  begunAt: Height
 ): Promise<BackupErasures> {
-  const finder = new UnsearchedFinder(folder, state, newest)
+  const finder = new UnsearchedFinder(folder, state, newest, begunAt)
   const found = await inParallel(
     [...partOf(state, searches)],
     STREAMS_AT_ONCE,
@@ -71,12 +73,14 @@ class UnsearchedFinder {
   readonly #folder: BackupFolder
   readonly #state: CatalogState
   readonly #newest: Manifest
+  readonly #begunAt: Height
   #runs: Promise<Manifest[]> | undefined
 
-  constructor (folder: BackupFolder, state: CatalogState, newest: Manifest) {
+  constructor (folder: BackupFolder, state: CatalogState, newest: Manifest, begunAt: Height) {
     this.#folder = folder
     this.#state = state
     this.#newest = newest
+    this.#begunAt = begunAt
   }
 
   /** Returns the height at which the first search became due that couldn't see all records here; Infinity if none. */
@@ -91,6 +95,8 @@ class UnsearchedFinder {
     const keptFrom = this.#newest.streams.find(({ id }) => id === stream)?.from ?? Infinity
     const lowest = files.reduce((low, { from }) => Math.min(low, from), Infinity)
     const trimmed = steps.find(({ value }) => lowest < Math.min(value, keptFrom))?.first ?? Infinity
+    // The newest run may have copied the stream before a trim or a compaction that a search has followed.
+    const overtaking = stepsSince(steps, this.#begunAt).find(({ value }) => value > keptFrom)?.first ?? Infinity
     const fromHeights = [
       this.#cutOffAt(stream, files, seals),
       await this.#supersededAt(stream),
@@ -99,7 +105,7 @@ class UnsearchedFinder {
     const from = Math.min(...fromHeights)
     const [first] = stepsSince(steps, from)
 
-    return Math.min(trimmed, first == null ? Infinity : Math.max(from, first.first))
+    return Math.min(trimmed, overtaking, first == null ? Infinity : Math.max(from, first.first))
   }
 
   /** Returns the height in the catalog of the first recovery that has cut off records of these files. */

@@ -70,6 +70,7 @@ export class LightCopier extends RunCopier {
     if (isFirst) {
       await this.#readCatalog()
     }
+    this.begunAt = state.end
 
     return await inCutOrder<LightCut, BackedUpStream, BackedUpStream>({
       copiesConcurrently: COPIES_CONCURRENTLY,

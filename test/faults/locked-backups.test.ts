@@ -120,4 +120,19 @@ describe('an erasure with a backup under an object lock', () => {
 
     await expectKeptUntilLockEnds()
   })
+
+  it("names the end of the longest lock after the bucket's default has become shorter", async () => {
+    for (const lockMs of [10 * LOCK_MS, 10 * LOCK_MS, LOCK_MS]) {
+      store.versioning = { lockMs }
+      await orders.append({ key: 'ada', value: SECRET })
+      await backup(client, BACKUP)
+    }
+    await orders.eraseKey('ada', ADA)
+    await erasedInCluster(orders)
+    expect(await afterLastRun()).to.deep.equal(['kept', 4])
+
+    const { places } = await orders.erasures.report({ reference: ADA.reference })
+    const lastMs = Math.max(...filesWithSecret().map(({ lock }) => lock!.untilMs))
+    expect(places.find(({ state }) => state === 'kept')!.until).to.equal(lastMs * 1000)
+  })
 })

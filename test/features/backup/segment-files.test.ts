@@ -2,7 +2,7 @@ import { expect } from 'chai'
 import { framesOfSegment, verifySegment } from '../../../src/features/backup/sources/backed-up-frames.js'
 import { BackupFolder } from '../../../src/features/backup/folder/backup-folder.js'
 import { eraseInFiles } from '../../../src/features/backup/folder/erase-files.js'
-import { countRetained, removeRetained } from '../../../src/features/backup/folder/retained-files.js'
+import { countRetained, lastLockEndOf, removeRetained } from '../../../src/features/backup/folder/retained-files.js'
 import { retainedErasures, watchErasures } from '../../../src/features/backup/folder/watched-erasures.js'
 import { SegmentWriter } from '../../../src/features/backup/copy/segment-writer.js'
 import { ArchiveUnavailableError, InvalidBackupError } from '../../../src/base/errors.js'
@@ -241,6 +241,18 @@ describe('the files of segments in a backup', () => {
 
     expect(await retained([], [])).to.deep.equal([{ stream: 'purged', since: 7, lockedUntil: 0 }])
     expect(await retained([], [chain.stream])).to.deep.equal([])
+  })
+
+  it("have a last lock that is found among many, after the bucket's default has become shorter", async () => {
+    store.versions = Array.from({ length: 1_000 }, (_, index) => {
+      const modifiedMs = 1_000 * index
+      const lock = { mode: 'COMPLIANCE', untilMs: modifiedMs + (index <= 700 ? 9_000_000 : 100_000) }
+      return { key: `streams/${index}`, version: String(index), data: new Uint8Array(0), modifiedMs, lock }
+    })
+    const before = store.requests.get
+
+    expect(await lastLockEndOf(store, store.versions.map(one => ({ ...one, bytes: 0 })))).to.equal(9_700_000)
+    expect(store.requests.get - before).to.be.below(200)
   })
 
   it('lose erased data after a run that was killed between the copy and the deletion', async () => {

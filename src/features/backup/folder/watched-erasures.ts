@@ -13,7 +13,7 @@ import { fromText, toText } from '../../../chain/index.js'
 import { partOf } from '../../../cluster/state/catalog-state.js'
 import { members } from '../../../cluster/state/members.js'
 import { countsAsKept } from './manifest.js'
-import { removeRetained } from './retained-files.js'
+import { lastLockEndOf, removeRetained } from './retained-files.js'
 import type { ListedObject } from '../../archive/store/object-store.js'
 import type { Height, StreamId, Timestamp } from '../../../chain/index.js'
 import type { LeftInBackup } from '../../../chain/pb/catalog.pb.js'
@@ -101,10 +101,11 @@ export async function retainedErasures (
     const waiting = own.filter(one => versions.length > 0 && mayHaveData(versions[0]!, one))
     stillWatched.push(...own.filter(one => waitsForRuns(one) || waiting.includes(one)))
     if (waiting.length > 0) {
-      const newest = versions.findLast(version => mayHaveData(version, waiting.at(-1)!))!
-      const [firstMs, lastMs] = await lockEndsOf(folder.store, [versions[0]!, newest]) as [number, number]
+      const [firstMs] = await lockEndsOf(folder.store, [versions[0]!]) as [number]
       const isLocked = firstMs * 1000 > systemClock.nowMicros()
-      left.push({ stream, since: waiting[0]!.since, lockedUntil: isLocked ? Math.max(firstMs, lastMs) * 1000 : 0 })
+      const awaited = versions.filter(version => mayHaveData(version, waiting.at(-1)!))
+      const lockedUntil = isLocked ? await lastLockEndOf(folder.store, awaited) * 1000 : 0
+      left.push({ stream, since: waiting[0]!.since, lockedUntil })
     }
   }
   if (!isDeepStrictEqual(stillWatched, before)) {

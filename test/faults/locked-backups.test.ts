@@ -1,9 +1,11 @@
 /** A bucket's lock keeps a backup's deleted files, also those with records that an erasure's search couldn't see. */
 import { expect } from 'chai'
-import { backup } from '../../src/features/backup/index.js'
+import { ArchiveUnavailableError } from '../../src/base/errors.js'
+import { backup, restore } from '../../src/features/backup/index.js'
 import { erasedInCluster } from '../cluster/erasure-reports.js'
 import { eventually } from '../cluster/eventually.js'
 import { mountStore } from '../cluster/memory-directory.js'
+import { RunningStandby } from '../cluster/running-standby.js'
 import { VirtualCluster } from '../cluster/virtual-cluster.js'
 import type { Client, Stream } from '../../src/api/surface.js'
 import type { MemoryStore, StoredObject } from '../features/archive/memory-store.js'
@@ -19,6 +21,7 @@ describe('an erasure with a backup under an object lock', () => {
   let store: MemoryStore
   let unmount: () => void
   let orders: Stream
+  let secret: string
 
   beforeEach(async () => {
     cluster = await VirtualCluster.start(1)
@@ -26,6 +29,7 @@ describe('an erasure with a backup under an object lock', () => {
     store = cluster.world.bucket.newMemory()
     store.versioning = { lockMs: LOCK_MS }
     unmount = mountStore(BACKUP, store)
+    secret = SECRET
     orders = await create('orders')
     await orders.append({ key: 'ada', value: SECRET })
     await orders.append({ key: 'bob', value: 'bob' })
@@ -41,7 +45,7 @@ describe('an erasure with a backup under an object lock', () => {
   }
 
   function filesWithSecret (): StoredObject[] {
-    return [...store.objects.values(), ...store.versions].filter(({ data }) => Buffer.from(data).includes(SECRET))
+    return [...store.objects.values(), ...store.versions].filter(({ data }) => Buffer.from(data).includes(secret))
   }
 
   /** Returns the state of Ada's erasure, and the number of files that still have her data. */
@@ -134,5 +138,33 @@ describe('an erasure with a backup under an object lock', () => {
     const { places } = await orders.erasures.report({ reference: ADA.reference })
     const lastMs = Math.max(...filesWithSecret().map(({ lock }) => lock!.untilMs))
     expect(places.find(({ state }) => state === 'kept')!.until).to.equal(lastMs * 1000)
+  })
+
+  it("waits for a compaction's survivors that a standby has failed to delete with their run", async () => {
+    orders = await client.createStream('people', { content: 'records', compression: 'none', compact: true })
+    secret = 'eve@example.com'
+    await orders.append({ key: 'eve', value: secret })
+    await orders.compact()
+    const standby = new RunningStandby(client, BACKUP, { keep: 1, fullEveryMs: 200_000 })
+    try {
+      await standby.next()
+      await orders.append({ key: 'eve', value: 'moved' })
+      await orders.compact()
+      await orders.eraseKey('eve', ADA)
+      await erasedInCluster(orders)
+      store.before = (operation, key) => {
+        if (operation === 'remove' && filesWithSecret().includes(store.objects.get(key)!)) {
+          store.before = () => {}
+          throw new ArchiveUnavailableError(store.location, 'the test refuses it')
+        }
+      }
+      await cluster.sleep(100_000)
+      await standby.next(({ error }) => error)
+      await cluster.sleep(80_000)
+
+      expect(await outcome()).to.deep.equal(['done', 0])
+    } finally {
+      await standby.abort()
+    }
   })
 })

@@ -140,6 +140,25 @@ describe('an erasure with a backup under an object lock', () => {
     expect(places.find(({ state }) => state === 'kept')!.until).to.equal(lastMs * 1000)
   })
 
+  it('waits for the files of a partition that the restore of a purged stream has lost', async () => {
+    const { run } = await backup(client, BACKUP)
+    await orders.alter({ partitions: 2 })
+    await backup(client, BACKUP)
+    await cluster.sleep(LOCK_MS)
+    secret = 'eve@example.com'
+    const grown = await client.openStream('orders')
+    await grown.append({ key: 'eve', value: secret }, { partition: 1 })
+    await backup(client, BACKUP)
+    await client.removeStream('orders', { graceMs: 0 })
+    await eventually('it is purged', async () => (await client.listRemoved()).length === 0)
+    await restore(client, BACKUP, { run, streams: ['orders'] })
+    orders = await client.openStream('orders')
+    await orders.eraseKey('eve', ADA)
+    await erasedInCluster(orders)
+
+    await expectKeptUntilLockEnds()
+  })
+
   it("waits for a compaction's survivors that a standby has failed to delete with their run", async () => {
     orders = await client.createStream('people', { content: 'records', compression: 'none', compact: true })
     secret = 'eve@example.com'

@@ -29,7 +29,11 @@ describe('the files of segments in a backup', () => {
   })
 
   const retained = async (unsearched: readonly string[] = [], existing = [chain.stream]): Promise<unknown> =>
-    await retainedErasures(folder, new Map(unsearched.map(stream => [stream, 7])), new Set(existing))
+    await retainedErasures(
+      folder,
+      new Map(unsearched.map(stream => [stream, 7])),
+      new Map(existing.map(stream => [stream, {}]))
+    )
   const append = (): Frame => chain.append([`record ${chain.end}.`])
   const writerOf = async (number: number, options: Partial<SegmentWriterOptions> = {}): Promise<SegmentWriter> =>
     new SegmentWriter(folder, {

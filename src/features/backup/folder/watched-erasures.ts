@@ -25,6 +25,9 @@ const KEY = 'watched-erasures'
 /** matches the names of the files with records */
 const ID_OF_FILE = /-([0-9a-f]{30})\.(?:segment|frames|part)$/
 
+/** The streams that the catalog knows. One that has returned was purged, and then restored. */
+type ExistingStreams = ReadonlyMap<StreamId, { readonly hasReturned?: boolean | undefined }>
+
 /**
  * The erasures or searches of one stream that one run has applied. With the cluster's id as its stream, an entry is
  * about all erasures after a restore, and about the files of all streams.
@@ -79,12 +82,11 @@ export async function formerRunsSince (folder: BackupFolder, state: CatalogState
  *
  * @param unsearched - for each stream whose older runs are still to expire, the height in the catalog from which its
  *   erasures wait for that. The files of these runs will become versions then
- * @param existing - the streams that the catalog knows
  */
 export async function retainedErasures (
   folder: BackupFolder,
   unsearched: ReadonlyMap<StreamId, Height>,
-  existing: Pick<ReadonlySet<StreamId>, 'has'>
+  existing: ExistingStreams
 ): Promise<LeftInBackup[]> {
   const now = systemClock.nowMicros()
   const before = await readWatched(folder)
@@ -118,10 +120,10 @@ export async function retainedErasures (
 /** Deletes the versions of files with records as far as the bucket allows, and finds the others. */
 class VersionFinder {
   readonly #folder: BackupFolder
-  readonly #existing: Pick<ReadonlySet<StreamId>, 'has'>
+  readonly #existing: ExistingStreams
   #all: Promise<RetainedFiles> | undefined
 
-  constructor (folder: BackupFolder, existing: Pick<ReadonlySet<StreamId>, 'has'>) {
+  constructor (folder: BackupFolder, existing: ExistingStreams) {
     this.#folder = folder
     this.#existing = existing
   }
@@ -139,14 +141,16 @@ class VersionFinder {
     files: readonly StreamId[]
   ): Promise<Array<[StreamId, readonly ListedObject[]]>> {
     const { store, cluster } = this.#folder
-    if (stream !== cluster && this.#existing.has(stream)) {
+    const named = this.#existing.get(stream)
+    if (stream !== cluster && named != null && named.hasReturned !== true) {
       const each = await inParallel([...new Set(files)], 1, async id => [...await removeRetained(store, id)])
       return each.flat()
     }
     this.#all ??= removeRetained(store)
 
-    // The companion of a purged stream may be unknown by now, so the files of all purged streams count.
-    return [...await this.#all].filter(([id]) => stream === cluster || !this.#existing.has(id))
+    // The companion of a purged stream may be unknown by now, and so may the partitions that haven't returned with it.
+    // So the files of all purged streams count.
+    return [...await this.#all].filter(([id]) => stream === cluster || files.includes(id) || !this.#existing.has(id))
   }
 }
 

@@ -82,30 +82,36 @@ describe('an erasure after a restore', () => {
     expect([cluster.filesWith(SECRET), inBackup.length]).to.deep.equal([[], 0])
   }
 
-  it("waits for the archive's versions of a partition that hasn't returned with its purged stream", async () => {
-    const archive = cluster.world.bucket.memory
-    const hasEve = (): boolean => archive.versions.some(({ data }) => Buffer.from(data).includes('eve@example.com'))
-    const stateOfEve = async (): Promise<string> => (await orders.erasures.report()).state
-    const { run } = await backup(client, BACKUP)
-    await orders.alter({ partitions: 2 })
-    await client.cluster.archive.enable()
-    await client.cluster.archive.flush()
-    archive.versioning = { lockMs: LOCK_MS }
-    orders = await client.openStream('orders')
-    await orders.append({ key: 'eve', value: 'eve@example.com' }, { partition: 1 })
-    await client.cluster.archive.flush()
-    await purge('orders')
-    await eventually('the object is deleted', hasEve)
-    await restore(client, BACKUP, { run, streams: ['orders'] })
-    orders = await client.openStream('orders')
-    await orders.eraseKey('eve', { delayMs: 0 })
-    await erasedInCluster(orders)
-    await backup(client, BACKUP, { keep: 1 })
-    expect([await stateOfEve(), hasEve()]).to.deep.equal(['kept', true])
+  for (const purges of ['once', 'twice']) {
+    it(`waits for the archive's versions of a partition that is lost, if its stream was purged ${purges}`, async () => {
+      const archive = cluster.world.bucket.memory
+      const hasEve = (): boolean => archive.versions.some(({ data }) => Buffer.from(data).includes('eve@example.com'))
+      const stateOfEve = async (): Promise<string> => (await orders.erasures.report()).state
+      const { run } = await backup(client, BACKUP)
+      await orders.alter({ partitions: 2 })
+      await client.cluster.archive.enable()
+      await client.cluster.archive.flush()
+      archive.versioning = { lockMs: LOCK_MS }
+      orders = await client.openStream('orders')
+      await orders.append({ key: 'eve', value: 'eve@example.com' }, { partition: 1 })
+      await client.cluster.archive.flush()
+      await purge('orders')
+      await eventually('the object is deleted', hasEve)
+      await restore(client, BACKUP, { run, streams: ['orders'] })
+      orders = await client.openStream('orders')
+      await orders.eraseKey('eve', { delayMs: 0 })
+      await erasedInCluster(orders)
+      if (purges === 'twice') {
+        await purge('orders')
+        await cluster.sleep(60_000)
+      }
+      await backup(client, BACKUP, { keep: 1 })
+      expect([await stateOfEve(), hasEve()]).to.deep.equal(['kept', true])
 
-    await cluster.sleep(LOCK_MS + 60_000)
-    expect([await stateOfEve(), hasEve()]).to.deep.equal(['done', false])
-  })
+      await cluster.sleep(LOCK_MS + 60_000)
+      expect([await stateOfEve(), hasEve()]).to.deep.equal(['done', false])
+    })
+  }
 
   it('lists the former nodes and the former archive for a lost stream that was created again', async () => {
     await client.cluster.archive.enable()

@@ -270,10 +270,13 @@ export class ArchiveEraser extends KeyedJob<StreamId> {
    */
   async #leftOfFormerPartitions (stream: StreamId, signal: AbortSignal): Promise<SegmentObject[]> {
     const { catalog } = this.#runtime
-    if (catalog.byStream(stream)?.hasReturned !== true) {
+    const last = catalog.lastRecoveryOf(stream)
+    // After a second purge, only the recovery shows that the stream may have returned.
+    const mayHaveReturned = catalog.isPurged(stream) ? last != null : catalog.byStream(stream)?.hasReturned === true
+    if (!mayHaveReturned) {
       return []
     }
-    const recoveredAt = catalog.lastRecoveryOf(stream)?.recovery.timestamp ?? Infinity
+    const recoveredAt = last?.recovery.timestamp ?? Infinity
     const objects: SegmentObject[] = []
     for await (const listed of this.#store.list('streams/', { versions: true, signal })) {
       const object = parseSegmentObject(listed)

@@ -1,12 +1,14 @@
 /** A bucket's lock keeps a backup's deleted files, also those with records that an erasure's search couldn't see. */
 import { expect } from 'chai'
 import { ArchiveUnavailableError } from '../../src/base/errors.js'
+import { RunCopier } from '../../src/features/backup/copy/run-copier.js'
 import { backup, restore } from '../../src/features/backup/index.js'
 import { erasedInCluster } from '../cluster/erasure-reports.js'
-import { eventually } from '../cluster/eventually.js'
+import { eventually, failureOf } from '../cluster/eventually.js'
 import { mountStore } from '../cluster/memory-directory.js'
 import { RunningStandby } from '../cluster/running-standby.js'
 import { VirtualCluster } from '../cluster/virtual-cluster.js'
+import { patch } from '../simulation/patch.js'
 import type { Client, Stream } from '../../src/api/surface.js'
 import type { MemoryStore, StoredObject } from '../features/archive/memory-store.js'
 
@@ -159,31 +161,67 @@ describe('an erasure with a backup under an object lock', () => {
     await expectKeptUntilLockEnds()
   })
 
-  it("waits for a compaction's survivors that a standby has failed to delete with their run", async () => {
-    orders = await client.createStream('people', { content: 'records', compression: 'none', compact: true })
-    secret = 'eve@example.com'
-    await orders.append({ key: 'eve', value: secret })
-    await orders.compact()
-    const standby = new RunningStandby(client, BACKUP, { keep: 1, fullEveryMs: 200_000 })
-    try {
-      await standby.next()
+  describe("and a compaction's former survivors", () => {
+    /** Creates a table whose only record is a survivor, so that a run has it in no file of the table itself. */
+    async function createTable (): Promise<void> {
+      store.versioning = undefined
+      orders = await client.createStream('people', { content: 'records', compression: 'none', compact: true })
+      secret = 'eve@example.com'
+      await orders.append({ key: 'eve', value: secret })
+      await orders.compact()
+    }
+
+    async function supersedeAndErase (): Promise<void> {
       await orders.append({ key: 'eve', value: 'moved' })
       await orders.compact()
       await orders.eraseKey('eve', ADA)
       await erasedInCluster(orders)
+    }
+
+    it('deletes those that a standby has failed to delete with their run', async () => {
+      await createTable()
+      store.versioning = { lockMs: LOCK_MS }
+      const standby = new RunningStandby(client, BACKUP, { keep: 1, fullEveryMs: 200_000 })
+      try {
+        await standby.next()
+        await supersedeAndErase()
+        store.before = (operation, key) => {
+          if (operation === 'remove' && filesWithSecret().includes(store.objects.get(key)!)) {
+            store.before = () => {}
+            throw new ArchiveUnavailableError(store.location, 'the test refuses it')
+          }
+        }
+        await cluster.sleep(100_000)
+        await standby.next(({ error }) => error)
+        await cluster.sleep(80_000)
+
+        expect(await outcome()).to.deep.equal(['done', 0])
+      } finally {
+        await standby.abort()
+      }
+    })
+
+    it('deletes those that a killed run has left, even if the next run is incomplete', async () => {
+      const other = await create('other')
+      await createTable()
+      await backup(client, BACKUP)
+      await supersedeAndErase()
       store.before = (operation, key) => {
         if (operation === 'remove' && filesWithSecret().includes(store.objects.get(key)!)) {
-          store.before = () => {}
-          throw new ArchiveUnavailableError(store.location, 'the test refuses it')
+          throw new Error('killed')
         }
       }
-      await cluster.sleep(100_000)
-      await standby.next(({ error }) => error)
-      await cluster.sleep(80_000)
+      expect((await failureOf(backup(client, BACKUP, { keep: 1 }))).message).to.equal('killed')
+      store.before = () => {}
+      const undo = patch(RunCopier.prototype, 'copyAll', copyAll =>
+        async function (this: RunCopier) {
+          const copied = await copyAll.call(this)
+          this.unavailable.set(other.name, new Error('its nodes are down'))
+          return copied
+        })
+      expect((await failureOf(backup(client, BACKUP)).finally(undo)).message).to.contain('all streams except other')
 
       expect(await outcome()).to.deep.equal(['done', 0])
-    } finally {
-      await standby.abort()
-    }
+    })
   })
 })

@@ -36,19 +36,18 @@ interface StoredFile {
 }
 
 /**
- * Returns what a backup reports to its cluster about erasures.
+ * Returns what a backup reports to its cluster about erasures. It judges the files by the runs that need them, so the
+ * caller's last `prune` must have succeeded.
  *
  * @param state - of the catalog, whose due erasures are applied to the backup's files
  * @param newest - the run that has just been written
- * @param begunAt - the catalog's end when that run began
  */
 export async function erasuresIn (
   folder: BackupFolder,
   state: CatalogState,
-  newest: Manifest,
-  begunAt: Height
+  newest: Manifest
 ): Promise<BackupErasures> {
-  const finder = new UnsearchedFinder(folder, state, newest, begunAt)
+  const finder = new UnsearchedFinder(folder, state, newest)
   const found = await inParallel(
     [...partOf(state, searches)],
     STREAMS_AT_ONCE,
@@ -73,14 +72,12 @@ class UnsearchedFinder {
   readonly #folder: BackupFolder
   readonly #state: CatalogState
   readonly #newest: Manifest
-  readonly #begunAt: Height
   #runs: Promise<Manifest[]> | undefined
 
-  constructor (folder: BackupFolder, state: CatalogState, newest: Manifest, begunAt: Height) {
+  constructor (folder: BackupFolder, state: CatalogState, newest: Manifest) {
     this.#folder = folder
     this.#state = state
     this.#newest = newest
-    this.#begunAt = begunAt
   }
 
   /** Returns the height at which the first search became due that couldn't see all records here; Infinity if none. */
@@ -96,7 +93,8 @@ class UnsearchedFinder {
     const lowest = files.reduce((low, { from }) => Math.min(low, from), Infinity)
     const trimmed = steps.find(({ value }) => lowest < Math.min(value, keptFrom))?.first ?? Infinity
     // The newest run may have copied the stream before a trim or a compaction that a search has followed.
-    const overtaking = stepsSince(steps, this.#begunAt).find(({ value }) => value > keptFrom)?.first ?? Infinity
+    const { begunAt = 0 } = this.#newest
+    const overtaking = stepsSince(steps, begunAt).find(({ value }) => value > keptFrom)?.first ?? Infinity
     const fromHeights = [
       this.#cutOffAt(stream, files, seals),
       await this.#supersededAt(stream),
@@ -127,7 +125,7 @@ class UnsearchedFinder {
     return first?.height ?? Infinity
   }
 
-  /** Returns the catalog's end in the oldest run that has other survivors of a compacted stream than the newest run. */
+  /** Returns where the oldest run began in the catalog that has other survivors of a stream than the newest run. */
   async #supersededAt (stream: StreamId): Promise<Height> {
     const survivorsIn = ({ streams }: Manifest): string | undefined => {
       const companion = streams.find(one => companionOf(one) === stream)
@@ -140,7 +138,7 @@ class UnsearchedFinder {
     }
     const other = (await this.#allRuns()).find(run => (survivorsIn(run) ?? present) !== present)
 
-    return other?.catalog.end ?? Infinity
+    return other == null ? Infinity : other.begunAt ?? 0
   }
 
   /** Returns 0 if a run has a partition of the stream that the catalog no longer knows, and otherwise Infinity. */

@@ -80,6 +80,8 @@ export interface Manifest {
   readonly streams: readonly BackedUpStream[]
   /** the catalog, whose end was determined after all other streams were copied */
   readonly catalog: BackedUpStream
+  /** a height that the catalog had reached before the end of any stream was determined; absent if it isn't known */
+  readonly begunAt?: Height
   /** names of the streams that were unavailable; absent if there were none */
   readonly missing?: readonly string[]
   /** why the run may have only some records of a transaction; absent if it has each one completely or not at all */

@@ -84,9 +84,9 @@ export class ErasureSite {
     nightly.completeToMs = beganMs
   }
 
-  /** Starts a standby. Returns false if there already is one. */
+  /** Starts a standby. Returns false if there already is one, or if no founder is up to which it could connect. */
   async follow (): Promise<boolean> {
-    if (this.backups.has('standby')) {
+    if (this.backups.has('standby') || this.#founders.every(index => index === this.#down)) {
       return false
     }
     const copy = this.#newBackup('standby')

@@ -113,6 +113,32 @@ describe('an erasure after a restore', () => {
     })
   }
 
+  for (const when of ['after a restore', 'without a restore']) {
+    it(`doesn't wait for the daily sweep if an object of a purged stream has arrived late, ${when}`, async () => {
+      const { memory } = cluster.world.bucket
+      await client.cluster.archive.enable()
+      if (when === 'after a restore') {
+        await backup(client, BACKUP)
+        await replace()
+        await restore(client, BACKUP, WITH_ARCHIVE)
+        invoices = await client.openStream('invoices')
+      } else {
+        await copyTo(invoices)
+      }
+      await client.cluster.archive.flush()
+      const isOfInvoices = (key: string): boolean => key.includes(invoices.id) && key.endsWith('.segment')
+      const [key, object] = [...memory.objects].find(([key]) => isOfInvoices(key))!
+      await purge('invoices')
+      await eventually('its objects are deleted', () => !memory.objects.has(key))
+      memory.objects.set(key, object)
+      await eraseAda()
+      await backup(client, BACKUP, { keep: 1 })
+
+      await expectGone()
+      expect(memory.objects.has(key)).to.equal(false)
+    })
+  }
+
   it('lists the former nodes and the former archive for a lost stream that was created again', async () => {
     await client.cluster.archive.enable()
     await backup(client, BACKUP)

@@ -75,7 +75,7 @@ export class ArchiveEraser extends KeyedJob<StreamId> {
   readonly #store: ObjectStore
   readonly #claim: ArchiveClaim
   readonly #objects: SegmentObjects
-  readonly #sweeper: Pick<ArchiveSweeper, 'removeAbandoned'>
+  readonly #sweeper: Pick<ArchiveSweeper, 'removeAbandoned' | 'sweepPurged'>
   readonly #cutOff: CutOffObjects
   readonly #unsearched: UnsearchedObjects
   readonly #locks: ObjectLocks
@@ -98,7 +98,7 @@ export class ArchiveEraser extends KeyedJob<StreamId> {
     store: ObjectStore,
     claim: ArchiveClaim,
     objects: SegmentObjects,
-    sweeper: Pick<ArchiveSweeper, 'removeAbandoned'>,
+    sweeper: Pick<ArchiveSweeper, 'removeAbandoned' | 'sweepPurged'>,
     cutOff: CutOffObjects
   ) {
     super('erasures in the archive', { everyMs: LOOK_EVERY_MS, concurrency: STREAMS_MAX, retry: RETRY }, runtime)
@@ -260,6 +260,9 @@ export class ArchiveEraser extends KeyedJob<StreamId> {
   /** The catalog's master deletes a purged stream's objects. Any node deletes the versions that it had to leave. */
   async #leftOfPurged (stream: StreamId, signal: AbortSignal): Promise<SegmentObject[]> {
     const { objects } = await listStream(this.#store, stream, { versions: true, signal })
+    if (objects.some(({ version }) => version == null)) {
+      this.#sweeper.sweepPurged(stream)
+    }
 
     return await this.#withoutRemovable(objects, () => this.#runtime.catalog.isPurged(stream))
   }

@@ -106,6 +106,14 @@ export class ArchiveSweeper extends KeyedJob<string> {
     return this.#streams.get(stream)
   }
 
+  /**
+   * Notes that a purged stream still has objects, for example because a node has uploaded one after the purge. The
+   * catalog's master then deletes them without waiting for the next sweep period.
+   */
+  sweepPurged (stream: StreamId): void {
+    this.#purged.add(stream)
+  }
+
   protected override readonly canWait = (): boolean => true
 
   protected due (): Iterable<string> {

@@ -19,6 +19,7 @@ import type { StreamId } from '../../../chain/index.js'
 import type { ListedObject, ObjectStore } from '../store/object-store.js'
 import type { ArchiveClaim } from './archive-claim.js'
 import type { ArchiveRuntime } from './archive-runtime.js'
+import type { ArchiveSweeper } from './archive-sweeper.js'
 import type { CutOffObjects } from './cut-off-objects.js'
 import type { LockEnds } from './object-locks.js'
 import type { SegmentObjects } from './segment-objects.js'
@@ -46,6 +47,7 @@ export class LostHistory extends KeyedJob<StreamId> implements DataPlace {
   readonly #runtime: ArchiveRuntime
   readonly #claim: ArchiveClaim
   readonly #objects: SegmentObjects
+  readonly #sweeper: Pick<ArchiveSweeper, 'sweepPurged'>
   readonly #cutOff: CutOffObjects
   readonly #locks: ObjectLocks
   readonly #found = new Map<StreamId, Found>()
@@ -57,12 +59,14 @@ export class LostHistory extends KeyedJob<StreamId> implements DataPlace {
     store: ObjectStore,
     claim: ArchiveClaim,
     objects: SegmentObjects,
+    sweeper: Pick<ArchiveSweeper, 'sweepPurged'>,
     cutOff: CutOffObjects
   ) {
     super('lost history in the archive', SCHEDULE, runtime)
     this.#runtime = runtime
     this.#claim = claim
     this.#objects = objects
+    this.#sweeper = sweeper
     this.#cutOff = cutOff
     this.#locks = new ObjectLocks(store, runtime.clock)
     runtime.events.on('erasure:due', () => this.wake())
@@ -142,6 +146,9 @@ export class LostHistory extends KeyedJob<StreamId> implements DataPlace {
       if (current.length > 0) {
         undiscarded.set(whole, current.length)
       }
+    }
+    if (undiscarded.has(stream) && this.#runtime.catalog.isPurged(stream)) {
+      this.#sweeper.sweepPurged(stream)
     }
     const versions = await this.#withoutRemovable(deletedVersions([...byWhole.values()].flat()), signal)
     if (undiscarded.size + versions.length > 0) {

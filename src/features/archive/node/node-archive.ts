@@ -87,7 +87,7 @@ export class NodeArchive implements DataPlace {
     const sweeper = new ArchiveSweeper(runtime, store, claim, objects)
     const cutOff = new CutOffObjects(runtime, store, objects, sweeper)
     const eraser = new ArchiveEraser(runtime, store, claim, objects, sweeper, cutOff)
-    const lostHistory = new LostHistory(runtime, store, claim, objects, cutOff)
+    const lostHistory = new LostHistory(runtime, store, claim, objects, sweeper, cutOff)
     const archiver = new Archiver(runtime, objects)
     this.#parts = { claim, objects, archiver, sweeper, eraser, cutOff, lostHistory }
     this.#jobs.push(archiver, new ArchiveWitness(runtime, objects))

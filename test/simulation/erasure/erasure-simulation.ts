@@ -383,9 +383,15 @@ export class ErasureSimulation {
     if (!await this.#stopProgram(`${from} to ${to}`)) {
       return false
     }
-    await (await this.#open(to)).pipeline(`of-${this.#nameOf(from)}`).delete()
+    const pipeline = (await this.#open(to)).pipeline(`of-${this.#nameOf(from)}`)
 
-    return true
+    // The program may have been stopped before it had created its pipeline.
+    return await pipeline.delete().then(() => true, (err: Error) => {
+      if (err.name !== 'StreamNotFoundError') {
+        throw err
+      }
+      return false
+    })
   }
 
   /** Every other record becomes a dead letter, with an error that quotes it. */

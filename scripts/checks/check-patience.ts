@@ -84,6 +84,8 @@ async function pauses (signal: NodeJS.Signals): Promise<string> {
 }
 
 async function manyStreams (cluster: LimitedCluster, client: Client): Promise<string> {
+  // If the catalog's first master starts late, the other nodes have elected another one by now.
+  const before = await cluster.events()
   const beganMs = performance.now()
   let failed = 0
   // on a busy machine, a call may miss its deadline
@@ -99,7 +101,8 @@ async function manyStreams (cluster: LimitedCluster, client: Client): Promise<st
   for (let count = AT_ONCE; count <= MANY; count += AT_ONCE) {
     await create(`many-${count}`, AT_ONCE)
     const { elections, reelections } = await cluster.events()
-    console.error(`${elections - reelections} of ${count} streams have a master, ${reelections} elections`)
+    const sinceStart = reelections - before.reelections
+    console.error(`${elections - reelections} of ${count} streams have a master, ${sinceStart} elections`)
   }
   let more = 0
   await Promise.all(Array.from({ length: CREATORS }, async () => {
@@ -107,13 +110,13 @@ async function manyStreams (cluster: LimitedCluster, client: Client): Promise<st
       await create(`more-${more++}`, 1)
     }
   }))
-  const { elections, reelections, lost } = await cluster.events()
-  process.exitCode = reelections + lost === 0 ? process.exitCode : 1
+  const after = await cluster.events()
+  const streams = after.elections - after.reelections
+  const elections = after.reelections - before.reelections
+  process.exitCode = elections + after.lost === 0 ? process.exitCode : 1
   const seconds = Math.round((performance.now() - beganMs) / 1000)
 
-  return `${
-    elections - reelections
-  } streams in ${seconds} s, with ${reelections} elections, ${lost} lost connections ` +
+  return `${streams} streams in ${seconds} s, with ${elections} elections, ${after.lost} lost connections ` +
     `and ${failed} failed calls`
 }
 

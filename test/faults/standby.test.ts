@@ -582,6 +582,32 @@ describe('a standby', () => {
       expect(await textsOf('orders')).to.deep.equal(['first'])
     })
 
+    it('copies a stream again whose files it has deleted while that stream was missing', async () => {
+      await backup(client, BACKUP)
+      const { node } = await createLonely()
+      store.before = (operation, key) => {
+        if (operation === 'put' && key.startsWith('runs/')) {
+          throw new ArchiveUnavailableError(store.location, 'the test refuses it')
+        }
+      }
+      standby = new RunningStandby(await cluster.operator(), BACKUP, { everyMs: 30_000 })
+      await standby.next(({ error }) => error)
+      const { process } = cluster.world.machines[node]!.life!
+      process.stop()
+      try {
+        store.before = () => {}
+        await standby.next(({ written }) => written?.missing.includes('lonely'))
+        await cluster.sleep(200)
+        expect(keysWith('alone')).to.deep.equal([])
+      } finally {
+        process.goOn()
+      }
+      await caughtUp()
+
+      await promote()
+      expect(await textsOf('lonely')).to.deep.equal(['alone'])
+    })
+
     it('writes no torn run', async () => {
       const { lonely, node } = await createLonely()
       await follow()

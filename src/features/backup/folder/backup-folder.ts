@@ -157,8 +157,10 @@ export class BackupFolder {
     const older = await this.runs()
     const manifests: Manifest[] = []
     for (let wanted = keep; wanted > 0 && older.length > 0;) {
-      const next = await Promise.all(
-        older.splice(-wanted).map(async run => await this.manifest(run).catch(() => undefined))
+      const next = await inParallel(
+        older.splice(-wanted),
+        REQUESTS_AT_ONCE,
+        async run => await this.#manifestUnlessDamaged(run)
       )
       for (const manifest of next.reverse()) {
         if (manifest == null) {
@@ -181,6 +183,18 @@ export class BackupFolder {
       async ([id, keys]) => needed.has(id) ? await this.#unneeded(id, needed.get(id)!) : keys.map(key => ({ key }))
     )
     await this.remove(unneeded.flat())
+  }
+
+  /** A failed request must fail the caller, who would otherwise report on erasures although no file was deleted. */
+  async #manifestUnlessDamaged (run: number): Promise<Manifest | undefined> {
+    try {
+      return await this.manifestIfKept(run)
+    } catch (err) {
+      if (err instanceof InvalidBackupError) {
+        return undefined
+      }
+      throw err
+    }
   }
 
   /** Returns the files of a stream that no kept run needs. @param kept - the stream as each kept run has it */

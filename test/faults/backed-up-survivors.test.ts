@@ -1,0 +1,82 @@
+/** A backup has the survivors of a table's compactions in the files of another stream, the companion. */
+import { expect } from 'chai'
+import { ArchiveUnavailableError } from '../../src/base/errors.js'
+import { backup } from '../../src/features/backup/index.js'
+import { erasedInCluster } from '../cluster/erasure-reports.js'
+import { failureOf } from '../cluster/eventually.js'
+import { mountStore } from '../cluster/memory-directory.js'
+import { VirtualCluster } from '../cluster/virtual-cluster.js'
+import type { Client, Stream } from '../../src/api/surface.js'
+import type { MemoryStore } from '../features/archive/memory-store.js'
+
+const BACKUP = '/virtual/survivors'
+const SECRET = 'ada@example.com'
+const ADA = { delayMs: 0, reference: 'ada' }
+
+describe("an erasure with a compaction's survivors in a backup", () => {
+  let cluster: VirtualCluster
+  let client: Client
+  let store: MemoryStore
+  let unmount: () => void
+  let people: Stream
+
+  beforeEach(async () => {
+    cluster = await VirtualCluster.start(1)
+    client = await cluster.operator()
+    store = cluster.world.bucket.newMemory()
+    unmount = mountStore(BACKUP, store)
+    people = await client.createStream('people', { content: 'records', compression: 'none', compact: true })
+    await people.append({ key: 'ada', value: SECRET })
+    await people.compact()
+  })
+  afterEach(async () => {
+    unmount()
+    await cluster.stop()
+  })
+
+  function keysWithSecret (): string[] {
+    return [...store.objects].filter(([, { data }]) => Buffer.from(data).includes(SECRET)).map(([key]) => key)
+  }
+
+  /** Returns the state of Ada's erasure, and the number of files that still have her data. */
+  async function outcome (): Promise<[string, number]> {
+    const { state } = await people.erasures.report({ reference: ADA.reference })
+
+    return [state, keysWithSecret().length]
+  }
+
+  async function supersede (): Promise<void> {
+    await people.append({ key: 'ada', value: 'moved' })
+    await people.compact()
+  }
+
+  async function erase (): Promise<void> {
+    await people.eraseKey('ada', ADA)
+    await erasedInCluster(people)
+  }
+
+  it("isn't done by a run that couldn't read a manifest, and therefore deleted no file", async () => {
+    await backup(client, BACKUP)
+    await supersede()
+    await erase()
+    store.before = (operation, key) => {
+      if (operation === 'remove' && keysWithSecret().includes(key)) {
+        throw new Error('killed')
+      }
+    }
+    expect((await failureOf(backup(client, BACKUP, { keep: 1 }))).message).to.equal('killed')
+    let isSaved = false
+    store.before = (operation, key) => {
+      isSaved ||= operation === 'put' && key === 'catalog.state'
+      if (isSaved && operation === 'get' && key.startsWith('runs/')) {
+        store.before = () => {}
+        throw new ArchiveUnavailableError(store.location, 'the test refuses it')
+      }
+    }
+    await Promise.allSettled([backup(client, BACKUP)])
+    expect(await outcome()).to.deep.equal(['in progress', 1])
+
+    await backup(client, BACKUP)
+    expect(await outcome()).to.deep.equal(['done', 0])
+  })
+})

@@ -3,7 +3,7 @@ import { expect } from 'chai'
 import { ArchiveUnavailableError } from '../../src/base/errors.js'
 import { backup } from '../../src/features/backup/index.js'
 import { erasedInCluster } from '../cluster/erasure-reports.js'
-import { failureOf } from '../cluster/eventually.js'
+import { eventually, failureOf } from '../cluster/eventually.js'
 import { mountStore } from '../cluster/memory-directory.js'
 import { VirtualCluster } from '../cluster/virtual-cluster.js'
 import type { Client, Stream } from '../../src/api/surface.js'
@@ -77,6 +77,18 @@ describe("an erasure with a compaction's survivors in a backup", () => {
     expect(await outcome()).to.deep.equal(['in progress', 1])
 
     await backup(client, BACKUP)
+    expect(await outcome()).to.deep.equal(['done', 0])
+  })
+
+  it('destroys them if the table is purged before the next run', async () => {
+    await backup(client, BACKUP)
+    const [ada] = await people.poll()
+    await people.erase([ada!.token], ADA)
+    await erasedInCluster(people)
+    await client.removeStream('people', { graceMs: 0 })
+    await eventually('it is purged', async () => (await client.listRemoved()).length === 0)
+    await backup(client, BACKUP)
+
     expect(await outcome()).to.deep.equal(['done', 0])
   })
 })

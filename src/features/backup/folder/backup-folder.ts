@@ -139,6 +139,13 @@ export class BackupFolder {
     return bytes && decodeManifest(bytes, this.pathOf(runKeyOf(run)))
   }
 
+  /** Reads all manifests, the oldest first. @throws {InvalidBackupError} */
+  async manifests (): Promise<Manifest[]> {
+    const runs = await inParallel(await this.runs(), 1, async run => await this.manifestIfKept(run))
+
+    return runs.filter(run => run != null)
+  }
+
   async removeRun (run: number): Promise<void> {
     await this.store.remove(runKeyOf(run))
   }

@@ -172,15 +172,9 @@ class UnsearchedFinder {
 
   /** Reads all manifests, the oldest first, and at most once. */
   async #allRuns (): Promise<Manifest[]> {
-    this.#runs ??= this.#readRuns()
+    this.#runs ??= this.#folder.manifests()
 
     return await this.#runs
-  }
-
-  async #readRuns (): Promise<Manifest[]> {
-    const runs = await inParallel(await this.#folder.runs(), 1, async run => await this.#folder.manifestIfKept(run))
-
-    return runs.filter(run => run != null)
   }
 }
 

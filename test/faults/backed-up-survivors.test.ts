@@ -1,11 +1,14 @@
 /** A backup has the survivors of a table's compactions in the files of another stream, the companion. */
 import { expect } from 'chai'
-import { ArchiveUnavailableError } from '../../src/base/errors.js'
+import { SegmentOwner } from '../../src/actors/shard/segment-owner.js'
+import { ArchiveUnavailableError, BusyError } from '../../src/base/errors.js'
+import { SealReason } from '../../src/chain/index.js'
 import { backup } from '../../src/features/backup/index.js'
 import { erasedInCluster } from '../cluster/erasure-reports.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { mountStore } from '../cluster/memory-directory.js'
 import { VirtualCluster } from '../cluster/virtual-cluster.js'
+import { patch } from '../simulation/patch.js'
 import type { Client, Stream } from '../../src/api/surface.js'
 import type { MemoryStore } from '../features/archive/memory-store.js'
 
@@ -87,6 +90,44 @@ describe("an erasure with a compaction's survivors in a backup", () => {
     await erasedInCluster(people)
     await client.removeStream('people', { graceMs: 0 })
     await eventually('it is purged', async () => (await client.listRemoved()).length === 0)
+    await backup(client, BACKUP)
+
+    expect(await outcome()).to.deep.equal(['done', 0])
+  })
+
+  it("waits for a run that has copied an earlier compaction's survivors before they were trimmed", async () => {
+    const undo = patch(
+      SegmentOwner.prototype,
+      'seal',
+      seal =>
+        async function (this: SegmentOwner, ...args: Parameters<SegmentOwner['seal']>) {
+          if (this.stream !== people.id && args[0] === SealReason.trimmed) {
+            throw new BusyError('the test refuses it')
+          }
+          return await seal.apply(this, args)
+        }
+    )
+    try {
+      await supersede()
+      await people.eraseKey('ada', ADA)
+      await cluster.sleep(3_000)
+      await backup(client, BACKUP)
+    } finally {
+      undo()
+    }
+    await erasedInCluster(people)
+    expect(await outcome()).to.deep.equal(['in progress', 1])
+    await backup(client, BACKUP)
+    expect(await outcome()).to.deep.equal(['in progress', 1])
+
+    await backup(client, BACKUP, { keep: 1 })
+    expect(await outcome()).to.deep.equal(['done', 0])
+  })
+
+  it('waits for no run that only has the survivors which the search has seen', async () => {
+    await supersede()
+    await backup(client, BACKUP)
+    await erase()
     await backup(client, BACKUP)
 
     expect(await outcome()).to.deep.equal(['done', 0])

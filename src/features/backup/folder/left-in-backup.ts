@@ -5,8 +5,9 @@
  */
 import { ArchivedSegment, unlessDamaged } from '../../archive/store/archived-segment.js'
 import { sealNameOf } from '../../archive/store/layout.js'
+import { ArchiveDamagedError, InvalidBackupError } from '../../../base/errors.js'
 import { inParallel } from '../../../base/in-parallel.js'
-import { decodeGenesis, fromBase64, recoveryOf } from '../../../chain/index.js'
+import { companionName, decodeGenesis, fromBase64, namedBySeal, recoveryOf } from '../../../chain/index.js'
 import { LEFT_MAX } from '../../../chain/pb/options.pb.js'
 import { partOf } from '../../../cluster/state/catalog-state.js'
 import { recoveries } from '../../../cluster/state/recoveries.js'
@@ -14,13 +15,14 @@ import { searches } from '../../../cluster/state/searches.js'
 import { stepsSince } from '../../../cluster/state/steps.js'
 import { streams } from '../../../cluster/state/streams.js'
 import { companionOf } from '../sources/backed-up-survivors.js'
+import { backupToRead } from '../sources/backup-source.js'
 import { formerRunsSince, retainedErasures } from './watched-erasures.js'
 import type { Height, SegmentId, StreamId } from '../../../chain/index.js'
 import type { BackupErasures } from '../../../chain/pb/catalog.pb.js'
 import type { CatalogState } from '../../../cluster/state/catalog-state.js'
 import type { Step } from '../../../cluster/state/steps.js'
 import type { BackupFolder } from './backup-folder.js'
-import type { Manifest } from './manifest.js'
+import type { BackedUpStream, Manifest } from './manifest.js'
 import type { StoredSeals } from './stored-seals.js'
 
 const STREAMS_AT_ONCE = 8
@@ -95,6 +97,8 @@ class UnsearchedFinder {
     // The newest run may have copied the stream before a trim or a compaction that a search has followed.
     const { begunAt = 0 } = this.#newest
     const overtaking = stepsSince(steps, begunAt).find(({ value }) => value > keptFrom)?.first ?? Infinity
+    const horizon = await this.#untrimmedBelow(stream)
+    const untrimmed = steps.find(({ value }) => value >= horizon)?.first ?? Infinity
     const fromHeights = [
       this.#cutOffAt(stream, files, seals),
       await this.#supersededAt(stream),
@@ -103,7 +107,7 @@ class UnsearchedFinder {
     const from = Math.min(...fromHeights)
     const [first] = stepsSince(steps, from)
 
-    return Math.min(trimmed, overtaking, first == null ? Infinity : Math.max(from, first.first))
+    return Math.min(trimmed, overtaking, untrimmed, first == null ? Infinity : Math.max(from, first.first))
   }
 
   /** Returns the height in the catalog of the first recovery that has cut off records of these files. */
@@ -141,6 +145,28 @@ class UnsearchedFinder {
     return other == null ? Infinity : other.begunAt ?? 0
   }
 
+  /**
+   * A run has the survivors of two compactions if the companion wasn't trimmed yet. If that is so in the oldest run
+   * with survivors, this returns the stream's first height in that run, and otherwise Infinity. Other runs needn't be
+   * read, because a search after a later compaction waits for the oldest run anyway.
+   */
+  async #untrimmedBelow (stream: StreamId): Promise<Height> {
+    const companionIn = ({ streams }: Manifest): BackedUpStream | undefined =>
+      streams.find(one => companionOf(one) === stream)
+    const { byId, byName } = partOf(this.#state, streams)
+    const named = byId.get(stream)
+    if (named != null && named.purgeAt == null && !byName.has(companionName(named.name))) {
+      return Infinity
+    }
+    const oldest = (await this.#allRuns()).find(run => companionIn(run) != null)
+    const table = oldest?.streams.find(({ id }) => id === stream)
+    if (table == null) {
+      return Infinity
+    }
+
+    return companionIn(oldest!)!.from < await planHeightOf(this.#folder, table) ? table.from : Infinity
+  }
+
   /** Returns 0 if a run has a partition of the stream that the catalog no longer knows, and otherwise Infinity. */
   async #partitionLostAt (stream: StreamId): Promise<Height> {
     const { byId } = partOf(this.#state, streams)
@@ -175,6 +201,23 @@ class UnsearchedFinder {
     this.#runs ??= this.#folder.manifests()
 
     return await this.#runs
+  }
+}
+
+/** Returns where the last compaction of a run's stream begins in the companion; Infinity if a file is damaged. */
+async function planHeightOf (folder: BackupFolder, table: BackedUpStream): Promise<Height> {
+  try {
+    const source = await backupToRead(folder, table)
+    const seals = await source.seals(0, Infinity, new AbortController().signal)
+    // The seal of a lock names no segment.
+    const [named] = seals.slice(-2).flatMap(({ frameBytes }) => namedBySeal(table.id, frameBytes) ?? []).reverse()
+
+    return named?.descriptor.compacted?.planHeight ?? Infinity
+  } catch (err) {
+    if (err instanceof InvalidBackupError || err instanceof ArchiveDamagedError) {
+      return Infinity
+    }
+    throw err
   }
 }
 

@@ -582,7 +582,7 @@ describe('a standby', () => {
       expect(await textsOf('orders')).to.deep.equal(['first'])
     })
 
-    it('copies a stream again whose files it has deleted while that stream was missing', async () => {
+    it('keeps the files of a new stream that a failed attempt has copied, while that stream is missing', async () => {
       await backup(client, BACKUP)
       const { node } = await createLonely()
       store.before = (operation, key) => {
@@ -598,7 +598,7 @@ describe('a standby', () => {
         store.before = () => {}
         await standby.next(({ written }) => written?.missing.includes('lonely'))
         await cluster.sleep(200)
-        expect(keysWith('alone')).to.deep.equal([])
+        expect(keysWith('alone')).to.have.length(1)
       } finally {
         process.goOn()
       }

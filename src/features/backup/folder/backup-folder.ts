@@ -159,8 +159,13 @@ export class BackupFolder {
    * deleted or interrupted runs needed.
    *
    * @param awaited - the numbers of runs that a restore still needs. They stay, and don't count for `keep`
+   * @param continued - the streams whose files stay if no run has them
    */
-  async prune (keep: number, awaited: ReadonlySet<number> = new Set()): Promise<void> {
+  async prune (
+    keep: number,
+    awaited: ReadonlySet<number> = new Set(),
+    continued: ReadonlySet<StreamId> = new Set()
+  ): Promise<void> {
     const older = await this.runs()
     const manifests: Manifest[] = []
     for (let wanted = keep; wanted > 0 && older.length > 0;) {
@@ -183,7 +188,7 @@ export class BackupFolder {
     await this.remove(older.filter(run => !awaited.has(run)).map(run => ({ key: runKeyOf(run) })))
     const needed = groupBy(manifests.flatMap(({ catalog, streams }) => [catalog, ...streams]), ({ id }) => id)
     const keysByStream = groupBy(await this.keys('streams/'), key => key.split('/')[1]!)
-    const stored = [...keysByStream].filter(([id]) => isHashId(id))
+    const stored = [...keysByStream].filter(([id]) => isHashId(id) && (needed.has(id) || !continued.has(id)))
     const unneeded = await inParallel(
       stored,
       REQUESTS_AT_ONCE,

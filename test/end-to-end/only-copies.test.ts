@@ -236,6 +236,8 @@ describe('a node with the only copy of a stream', () => {
     expect(failure).to.have.property('message').that.includes('orders has').and.includes('no answer from node-5')
 
     network.healAll()
+    // The master finishes the seal that it has begun. For a moment, that segment has no copy that a removal can count.
+    await cluster.sleep(5_000)
     await eventually('the node has drained', async () => (await client.cluster.needed(peerOf(5))).length === 0)
     await client.cluster.remove(peerOf(5))
     cluster.killNode(5)

@@ -131,8 +131,8 @@ class UnsearchedFinder {
 
   /** Returns where the oldest run began in the catalog that has other survivors of a stream than the newest run. */
   async #supersededAt (stream: StreamId): Promise<Height> {
-    const survivorsIn = ({ streams }: Manifest): string | undefined => {
-      const companion = streams.find(one => companionOf(one) === stream)
+    const survivorsIn = (run: Manifest): string | undefined => {
+      const companion = companionIn(run, stream)
       return companion && `${companion.from} ${companion.end}`
     }
     const present = survivorsIn(this.#newest)
@@ -151,20 +151,18 @@ class UnsearchedFinder {
    * read, because a search after a later compaction waits for the oldest run anyway.
    */
   async #untrimmedBelow (stream: StreamId): Promise<Height> {
-    const companionIn = ({ streams }: Manifest): BackedUpStream | undefined =>
-      streams.find(one => companionOf(one) === stream)
     const { byId, byName } = partOf(this.#state, streams)
     const named = byId.get(stream)
     if (named != null && named.purgeAt == null && !byName.has(companionName(named.name))) {
       return Infinity
     }
-    const oldest = (await this.#allRuns()).find(run => companionIn(run) != null)
+    const oldest = (await this.#allRuns()).find(run => companionIn(run, stream) != null)
     const table = oldest?.streams.find(({ id }) => id === stream)
     if (table == null) {
       return Infinity
     }
 
-    return companionIn(oldest!)!.from < await planHeightOf(this.#folder, table) ? table.from : Infinity
+    return companionIn(oldest!, stream)!.from < await planHeightOf(this.#folder, table) ? table.from : Infinity
   }
 
   /** Returns 0 if a run has a partition of the stream that the catalog no longer knows, and otherwise Infinity. */
@@ -202,6 +200,10 @@ class UnsearchedFinder {
 
     return await this.#runs
   }
+}
+
+function companionIn ({ streams }: Manifest, table: StreamId): BackedUpStream | undefined {
+  return streams.find(one => companionOf(one) === table)
 }
 
 /** Returns where the last compaction of a run's stream begins in the companion; Infinity if a file is damaged. */

@@ -14,6 +14,7 @@ import { access } from './access.js'
 import { sorted } from './catalog-module.js'
 import { lowerArchivedBelow, streams } from './streams.js'
 import { restores } from './restores.js'
+import { addReturn, returns } from './returns.js'
 import { members } from './members.js'
 import { nodeOfPeer } from './cells.js'
 import type { CertifiedSeal, Height, Recovery, StreamId } from '../../chain/index.js'
@@ -62,7 +63,9 @@ export const recoveries: CatalogModule<Recoveries> = {
       return () => {
         for (const sealed of accepted.values()) {
           const { stream, number } = sealed.recovery
+          const { firstKept } = namedBySeal(stream, sealed.seal.frameBytes)?.descriptor ?? {}
           addRecovery(part, sealed, height)
+          addReturn(context.part(returns), stream, height, firstKept?.height ?? 0)
           context.part(restores).delete(stream)
           // the numbers from there on are used again
           lowerArchivedBelow(context.part(streams), stream, number)
@@ -71,7 +74,7 @@ export const recoveries: CatalogModule<Recoveries> = {
     },
 
     /** It also succeeds if the stream no longer waits, because a concurrent restore may have sent the same command. */
-    lockedStreamRestored: (part, { streamId, previous, run }, { author, cluster, timestamp, part: partOf }) => {
+    lockedStreamRestored: (part, { streamId, previous, run }, { author, cluster, height, timestamp, part: partOf }) => {
       if (!isOperator(partOf(access), author, timestamp)) {
         return new NotAllowedError(author, 'restore streams of', `cluster ${cluster}`, 'operate')
       }
@@ -82,6 +85,7 @@ export const recoveries: CatalogModule<Recoveries> = {
 
       return () => {
         partOf(restores).delete(streamId)
+        addReturn(partOf(returns), streamId, height)
       }
     }
   },

@@ -1,36 +1,18 @@
 /**
  * What the searches of erasures have covered. A search only sees the records that a stream still serves. The others are
  * unsearched, and an erasure isn't done until they are deleted as a whole, because the catalog must not keep the key
- * that was searched for. This module has no commands: erasures and the nodes' searches for copies add to it.
+ * that was searched for. Erasures and the nodes' searches for copies add to this module.
  */
-import { SearchesPart as PbSearchesPart } from '../../chain/pb/catalog.pb.js'
 import { NOTHING_SEARCHED } from '../../protocols/admin/nothing-searched.js'
-import { sorted } from './catalog-module.js'
-import { withStep } from './steps.js'
+import { stepsModule, withStep } from './steps.js'
 import type { Height, StreamId } from '../../chain/index.js'
-import type { CatalogModule } from './catalog-module.js'
-import type { Step } from './steps.js'
+import type { Step, StepsByStream } from './steps.js'
 
 /** for each stream, the searches that are due. A step's value is the first height that its searches could see */
-export type Searches = Map<StreamId, readonly Step[]>
-
-export const searches: CatalogModule<Searches> = {
-  name: 'searches',
-
-  isOmittedIfEmpty: true,
-
-  start: () => new Map(),
-
-  commands: {},
-
-  encode: part =>
-    PbSearchesPart.encode({ streams: sorted([...part].map(([stream, steps]) => [stream, { stream, steps }])) }),
-
-  decode: bytes => new Map(PbSearchesPart.decode(bytes).streams.map(({ stream, steps }) => [stream, steps]))
-}
+export const searches = stepsModule('searches')
 
 /** Records a search that became due at a height in the catalog. */
-export function addSearch (part: Searches, stream: StreamId, due: Height, searchedFrom: Height): void {
+export function addSearch (part: StepsByStream, stream: StreamId, due: Height, searchedFrom: Height): void {
   // A removed stream that can be searched is back, and its kept records must no longer count as unsearched.
   const earlier = (part.get(stream) ?? []).map(step =>
     step.value === NOTHING_SEARCHED ? { ...step, value: searchedFrom } : step

@@ -1,8 +1,12 @@
 /** A history of bounded size: a value for each event in the catalog, which gets coarser as the events get older. */
-import type { Height } from '../../chain/index.js'
+import { StepsPart as PbStepsPart } from '../../chain/pb/catalog.pb.js'
+import { sorted } from './catalog-module.js'
+import type { Height, StreamId } from '../../chain/index.js'
 import type { Step } from '../../chain/pb/catalog.pb.js'
+import type { CatalogModule } from './catalog-module.js'
 
 export type { Step }
+export type StepsByStream = Map<StreamId, readonly Step[]>
 
 /** With this many steps, a step of a million events' history covers about half of its own age. */
 export const STEPS_MAX = 32
@@ -34,4 +38,17 @@ export function withStep (
 /** Returns the steps that have events at this height or later. */
 export function stepsSince (steps: readonly Step[], since: Height): Step[] {
   return steps.filter(({ last }) => last >= since)
+}
+
+/** Returns a module with a history for each stream. It has no commands, because those of other modules add to it. */
+export function stepsModule (name: string): CatalogModule<StepsByStream> {
+  return {
+    name,
+    isOmittedIfEmpty: true,
+    start: () => new Map(),
+    commands: {},
+    encode: part =>
+      PbStepsPart.encode({ streams: sorted([...part].map(([stream, steps]) => [stream, { stream, steps }])) }),
+    decode: bytes => new Map(PbStepsPart.decode(bytes).streams.map(({ stream, steps }) => [stream, steps]))
+  }
 }

@@ -1,18 +1,18 @@
 /** The places of which the catalog knows whether they have erased data. Every node gives the same answer for them. */
 import { describeRetained, THE_STREAM } from '../../actors/maintenance/data-place.js'
-import { namedBySeal, startHeightOf, wholePipelineName } from '../../chain/index.js'
+import { startHeightOf, wholePipelineName } from '../../chain/index.js'
 import { backups, labeledBackups } from '../../cluster/state/backups.js'
 import { partOf } from '../../cluster/state/catalog-state.js'
 import { isPending } from '../../cluster/state/erasures.js'
 import { mayHaveUnlisted, members } from '../../cluster/state/members.js'
-import { recoveries } from '../../cluster/state/recoveries.js'
 import { restores } from '../../cluster/state/restores.js'
+import { hasMissedRecords, returns } from '../../cluster/state/returns.js'
 import { NOTHING_SEARCHED } from '../../protocols/admin/nothing-searched.js'
 import { UNLISTED } from '../../protocols/admin/unlisted-places.js'
 import { referenceOf } from './merged-requests.js'
 import type { DataPlace, PlaceEntry } from '../../actors/maintenance/data-place.js'
 import type { StreamHeads } from '../../actors/sealed/stream-heads.js'
-import type { Height, StreamId } from '../../chain/index.js'
+import type { StreamId } from '../../chain/index.js'
 import type { LeftInBackup } from '../../chain/pb/catalog.pb.js'
 import type { CatalogActor } from '../../cluster/catalog.js'
 import type { Copier } from '../../cluster/state/copiers.js'
@@ -41,10 +41,13 @@ export class Requests implements DataPlace {
   }
 
   entries ([root, ...targets]: readonly StreamId[]): PlaceEntry[] {
+    // No person can search a purged target. The nodes record that as a search which has seen nothing.
+    const searchable = targets.filter(target => this.#options.catalog.byStream(target) != null)
+
     return [
       ...this.#pending(root!),
       ...this.#toRepeat(root!, `Repeat the erasure ${SAME_REFERENCE}`),
-      ...targets.flatMap(target => this.#toRepeat(target, ERASE_THERE))
+      ...searchable.flatMap(target => this.#toRepeat(target, ERASE_THERE))
     ]
   }
 
@@ -72,37 +75,21 @@ export class Requests implements DataPlace {
     return [...newest.values()].flatMap(search => this.#unsearched(search, remedy))
   }
 
-  /** Returns an entry if the stream has records that the erasure's search couldn't see. */
-  #unsearched ({ stream, height: request, searchedFrom = 0 }: CoveredRequest, remedy: string): PlaceEntry[] {
+  /** Returns an entry if the stream has records that the erasure's search couldn't see, or has had them since. */
+  #unsearched (search: CoveredRequest, remedy: string): PlaceEntry[] {
     const { catalog } = this.#options
-    const named = catalog.byStream(stream)
+    const { stream, height: request, searchedFrom } = search
     const place = { kind: 'stream', stream, request } as const
-    if (named == null) {
-      return []
-    }
-    if (named.purgeAt != null && searchedFrom === NOTHING_SEARCHED) {
+    const missed = searchedFrom === NOTHING_SEARCHED ? catalog.byStream(stream) : undefined
+    if (missed?.purgeAt != null) {
       const detail = "it is removed, and can't be searched. It can be undeleted"
-      return [{ ...place, state: 'waiting', detail, until: named.purgeAt }]
+      return [{ ...place, state: 'waiting', detail, until: missed.purgeAt }]
     }
-    if (searchedFrom !== NOTHING_SEARCHED && searchedFrom <= this.#restoredFrom(stream, request)) {
+    if (missed == null && !hasMissedRecords(partOf(catalog.state, returns), search)) {
       return []
     }
 
-    return [{ ...place, state: 'action', detail: `records are back that the search couldn't see. ${remedy}` }]
-  }
-
-  /** Returns a stream's first kept height if a recovery has followed a request, and otherwise Infinity. */
-  #restoredFrom (stream: StreamId, request: Height): Height {
-    const { catalog, heads } = this.#options
-    const listed = partOf(catalog.state, recoveries).get(stream)
-    if (listed == null || listed.all.at(-1)!.height < request) {
-      return Infinity
-    }
-    const restored = namedBySeal(stream, listed.last.seal.frameBytes)?.descriptor
-    const head = heads.of(stream)?.descriptor
-    const isAfterRecovery = head != null && head.baseHeight >= listed.last.recovery.resumeAt
-
-    return (isAfterRecovery ? head : restored)?.firstKept?.height ?? 0
+    return [{ ...place, state: 'action', detail: `records have returned that the search couldn't see. ${remedy}` }]
   }
 }
 
@@ -248,7 +235,7 @@ function describeLeft (
   if (lockedUntil == null) {
     const reason = stream == null
       ? "older runs are from before a restore, and their files may have copies that the cluster doesn't know"
-      : "older runs have records that the search couldn't see"
+      : "older runs may have records that the search couldn't see"
     return { stream, state: 'waiting', detail: `${reason}. They expire, or a lower --keep deletes them` }
   }
 

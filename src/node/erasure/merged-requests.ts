@@ -4,7 +4,7 @@
  */
 import { partOf } from '../../cluster/state/catalog-state.js'
 import { erasures } from '../../cluster/state/erasures.js'
-import { recoveries } from '../../cluster/state/recoveries.js'
+import { hasMissedRecords, returns } from '../../cluster/state/returns.js'
 import { NOTHING_SEARCHED } from '../../protocols/admin/nothing-searched.js'
 import type { Height, StreamId } from '../../chain/index.js'
 import type { CatalogActor } from '../../cluster/catalog.js'
@@ -81,21 +81,22 @@ export class MergedRequests {
   }
 
   /**
-   * Returns a stream's merged searches whose unsearched records may be back, because the stream was removed, or has had
-   * a recovery since. Of those with one reference, only the last counts.
+   * Returns a stream's merged searches that were made while it was removed, or whose unsearched records have
+   * returned. Of those with one reference, only the last counts.
    */
   doubtfulSearches (stream: StreamId): readonly CoveredRequest[] {
     const { state } = this.#catalog
     const { searchedFrom: highest = 0 } = partOf(state, erasures).merged.get(stream) ?? {}
-    const recoveredAt: Height = partOf(state, recoveries).get(stream)?.all.at(-1)?.height ?? -1
-    if (highest === 0 || (highest !== NOTHING_SEARCHED && recoveredAt === -1)) {
+    const returned = partOf(state, returns)
+    const returnedAt = returned.get(stream)?.at(-1)?.last
+    if (highest === 0 || (highest !== NOTHING_SEARCHED && returnedAt == null)) {
       return []
     }
 
-    return this.#recall(stream, `${this.#countOf(stream)} ${recoveredAt}`, () => {
+    return this.#recall(stream, `${this.#countOf(stream)} ${returnedAt}`, () => {
       const searches = this.#read(stream).filter(isSearch)
       return [...new Map(searches.map(search => [referenceOf(search), search])).values()]
-        .filter(({ height, searchedFrom: from }) => from === NOTHING_SEARCHED || (from !== 0 && height < recoveredAt))
+        .filter(search => search.searchedFrom === NOTHING_SEARCHED || hasMissedRecords(returned, search))
     })
   }
 

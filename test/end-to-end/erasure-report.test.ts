@@ -436,7 +436,7 @@ describe('the report of an erasure', function () {
       await orders.eraseKey('ada', NOW)
       await erasedInCluster(orders)
       await backup(client, folder)
-      expect((await linesOf()).join()).to.contain('waiting the backup B: older runs have records')
+      expect((await linesOf()).join()).to.contain('waiting the backup B: older runs may have records')
 
       await backup(client, folder, { keep: 1 })
       await orders.erasures.gone()
@@ -451,7 +451,7 @@ describe('the report of an erasure', function () {
       expect(leftInCluster(await orders.erasures.report()).join()).to.contain('shipments: it is removed')
 
       await catenary('stream undelete shipments')
-      expect(leftInCluster(await erasedInCluster(orders)).join()).to.contain('shipments: records are back')
+      expect(leftInCluster(await erasedInCluster(orders)).join()).to.contain('shipments: records have returned')
       await (await client.openStream('shipments')).eraseKey('ada', NOW)
       await orders.erasures.gone()
       expect(cluster.filesWith(SECRET)).to.deep.equal([])
@@ -681,7 +681,7 @@ describe('the report of an erasure', function () {
     await erasedInCluster(orders)
     await backup(client, folder)
     expect((await linesOf()).slice(2)).to.deep.equal([
-      " waiting the backup B: older runs have records that the search couldn't see. They expire, or a lower --keep deletes them",
+      " waiting the backup B: older runs may have records that the search couldn't see. They expire, or a lower --keep deletes them",
       ' your action invoices: it has results of records that are gone. Find them, and run catenary stream erase invoices with the same reference (if it has none: erasure-NUMBER). Without a key or a header, add --searched'
     ])
     await backup(client, folder, { keep: 1 })

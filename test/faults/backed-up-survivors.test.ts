@@ -7,6 +7,7 @@ import { backup } from '../../src/features/backup/index.js'
 import { erasedInCluster } from '../cluster/erasure-reports.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { mountStore } from '../cluster/memory-directory.js'
+import { RunningStandby } from '../cluster/running-standby.js'
 import { VirtualCluster } from '../cluster/virtual-cluster.js'
 import { patch } from '../simulation/patch.js'
 import type { Client, Stream } from '../../src/api/surface.js'
@@ -124,12 +125,53 @@ describe("an erasure with a compaction's survivors in a backup", () => {
     expect(await outcome()).to.deep.equal(['done', 0])
   })
 
-  it('waits for no run that only has the survivors which the search has seen', async () => {
-    await supersede()
+  it('waits for no run with only the survivors that the search has seen, even after a later compaction', async () => {
     await backup(client, BACKUP)
     await erase()
     await backup(client, BACKUP)
+    expect(await outcome()).to.deep.equal(['done', 0])
 
+    await supersede()
+    await backup(client, BACKUP)
+    expect(await outcome()).to.deep.equal(['done', 0])
+  })
+
+  it("waits for those of a standby's replaced light runs, if no full run has the table yet", async () => {
+    await client.removeStream('people', { graceMs: 0 })
+    const standby = new RunningStandby(client, BACKUP, { fullEveryMs: 200_000 })
+    try {
+      await standby.next()
+      people = await client.createStream('people', { content: 'records', compression: 'none', compact: true })
+      await people.append({ key: 'ada', value: SECRET })
+      await people.compact()
+      await cluster.sleep(20_000)
+      await supersede()
+      await cluster.sleep(20_000)
+      await erase()
+      await cluster.sleep(20_000)
+      const [state, files] = await outcome()
+      expect([state, files > 0]).to.deep.equal(['in progress', true])
+
+      await cluster.sleep(220_000)
+      expect(await outcome()).to.deep.equal(['done', 0])
+    } finally {
+      await standby.abort()
+    }
+  })
+
+  it('keeps waiting if the file of the watched erasures is damaged, and an operator follows the advice', async () => {
+    await backup(client, BACKUP)
+    await supersede()
+    await erase()
+    await backup(client, BACKUP)
+    await store.put('watched-erasures', new Uint8Array(40))
+    expect((await failureOf(backup(client, BACKUP))).message).to.contain('Delete it together with catalog.state')
+    await store.remove('watched-erasures')
+    await store.remove('catalog.state')
+    await backup(client, BACKUP)
+    expect(await outcome()).to.deep.equal(['in progress', 1])
+
+    await backup(client, BACKUP, { keep: 1 })
     expect(await outcome()).to.deep.equal(['done', 0])
   })
 })

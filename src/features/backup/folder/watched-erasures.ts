@@ -1,12 +1,13 @@
 /**
- * The erasures whose data a bucket may still have in versions of deleted files. A version can't be read, so each one
- * counts that was uploaded while a file of the backup could still have the data. The file `watched-erasures` says until
- * when that was.
+ * The erasures whose data a backup may still have, in older runs or in a bucket's versions of deleted files. A version
+ * can't be read, so each one counts that was uploaded while a file of the backup could still have the data. The file
+ * `watched-erasures` says until when that was.
  */
 import { isDeepStrictEqual } from 'node:util'
 import { timeOfObjectId } from '../../archive/store/layout.js'
 import { lockEndsOf } from '../../archive/store/retained.js'
 import { systemClock } from '../../../base/clock.js'
+import { InvalidBackupError } from '../../../base/errors.js'
 import { groupBy } from '../../../base/group-by.js'
 import { inParallel } from '../../../base/in-parallel.js'
 import { fromText, toText } from '../../../chain/index.js'
@@ -55,6 +56,18 @@ export async function watchErasures (
   if (applied.length > 0) {
     await writeWatched(folder, [...await readWatched(folder), ...applied])
   }
+}
+
+/** Returns for each stream the height in the catalog from which its erasures may still wait for older runs. */
+export async function unsettledSince (folder: BackupFolder): Promise<Map<StreamId, Height>> {
+  const unsettled = (await readWatched(folder)).filter(({ cleanAt }) => cleanAt == null)
+  const byStream = groupBy(unsettled, ({ stream }) => stream)
+
+  return new Map([...byStream].map(([stream, own]) => [stream, firstDueOf(own)]))
+}
+
+function firstDueOf (watched: readonly WatchedErasures[]): Height {
+  return watched.reduce((first, { since }) => Math.min(first, since), Infinity)
 }
 
 /**
@@ -107,7 +120,7 @@ export async function retainedErasures (
       const isLocked = firstMs * 1000 > systemClock.nowMicros()
       const awaited = versions.filter(version => mayHaveData(version, waiting.at(-1)!))
       const lockedUntil = isLocked ? await lastLockEndOf(folder.store, awaited) * 1000 : 0
-      left.push({ stream, since: waiting[0]!.since, lockedUntil })
+      left.push({ stream, since: firstDueOf(waiting), lockedUntil })
     }
   }
   if (!isDeepStrictEqual(stillWatched, before)) {
@@ -163,7 +176,11 @@ function uploadTimeOf ({ key }: ListedObject): Timestamp {
 async function readWatched (folder: BackupFolder): Promise<WatchedErasures[]> {
   const content = await folder.readChecked(KEY)
   if (content instanceof Error) {
-    throw content
+    // Without the saved catalog, the next run watches all erasures again.
+    throw new InvalidBackupError(
+      `${folder.pathOf(KEY)} is damaged. Delete it together with catalog.state, and run catenary backup again`,
+      { cause: content }
+    )
   }
 
   return content == null ? [] : JSON.parse(toText(content)) as WatchedErasures[]

@@ -59,6 +59,38 @@ describe("an erasure with a compaction's survivors in a backup", () => {
     await erasedInCluster(people)
   }
 
+  /** Returns the function that allows them again. */
+  function refuseTrimsOfCompanion (): () => void {
+    return patch(
+      SegmentOwner.prototype,
+      'seal',
+      seal =>
+        async function (this: SegmentOwner, ...args: Parameters<SegmentOwner['seal']>) {
+          if (this.stream !== people.id && args[0] === SealReason.trimmed) {
+            throw new BusyError('the test refuses it')
+          }
+          return await seal.apply(this, args)
+        }
+    )
+  }
+
+  it("waits until the nodes have trimmed an earlier compaction's survivors, even if the table is locked", async () => {
+    const undo = refuseTrimsOfCompanion()
+    try {
+      await supersede()
+      await people.lock()
+      await people.eraseKey('ada', ADA)
+      await cluster.sleep(120_000)
+      expect(await outcome()).to.deep.equal(['in progress', 0])
+    } finally {
+      undo()
+    }
+    await people.erasures.gone()
+    await backup(client, BACKUP)
+
+    expect(await outcome()).to.deep.equal(['done', 0])
+  })
+
   it("isn't done by a run that couldn't read a manifest, and therefore deleted no file", async () => {
     await backup(client, BACKUP)
     await supersede()
@@ -97,17 +129,7 @@ describe("an erasure with a compaction's survivors in a backup", () => {
   })
 
   it("waits for a run that has copied an earlier compaction's survivors before they were trimmed", async () => {
-    const undo = patch(
-      SegmentOwner.prototype,
-      'seal',
-      seal =>
-        async function (this: SegmentOwner, ...args: Parameters<SegmentOwner['seal']>) {
-          if (this.stream !== people.id && args[0] === SealReason.trimmed) {
-            throw new BusyError('the test refuses it')
-          }
-          return await seal.apply(this, args)
-        }
-    )
+    const undo = refuseTrimsOfCompanion()
     try {
       await supersede()
       await people.eraseKey('ada', ADA)

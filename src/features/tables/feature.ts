@@ -4,6 +4,7 @@ import { masteredOwner } from '../../node/services/mastered-owner.js'
 import { CompactionVoter } from './node/compaction/compaction-voter.js'
 import { Compactor } from './node/compaction/compactor.js'
 import { companionAllowance, passReplicationOn, tendCompanion } from './node/compaction/companion.js'
+import { FormerSurvivors } from './node/compaction/former-survivors.js'
 import { NodeFindService } from './node/keys/find-service.js'
 import { IndexHandover } from './node/keys/index-handover.js'
 import { KeptIndexes } from './node/keys/kept-indexes.js'
@@ -25,9 +26,10 @@ export const tables: Feature = {
     const conditions = new KeyConditions({ ...core, keyIndexer, keySearch })
     const voter = new CompactionVoter(core)
     const compactor = new Compactor({ ...core, voter })
+    const formerSurvivors = new FormerSurvivors(core)
 
     return {
-      services: [keyIndexer, keptIndexes, voter, compactor],
+      services: [keyIndexer, keptIndexes, voter, compactor, formerSurvivors],
       protocols: [
         served(FIND, new NodeFindService({ ...core, keySearch })),
         served(COMPACTION, {
@@ -70,8 +72,8 @@ export const tables: Feature = {
         appendIf: async (owner, request, caller) => await conditions.append(owner, request, caller)
       },
       // The core erases survivors, key indexes and their summaries together with their segments. That leaves the
-      // indexes of archived segments.
-      copies: keptIndexes,
+      // indexes of archived segments, and the survivors that still have to be trimmed.
+      copies: { entries: () => [...keptIndexes.entries(), ...formerSurvivors.entries()] },
       handovers: async () => await handover.unfinished(),
       // Key indexes, summaries and survivors have nothing that must outlast their records. The storage removes a
       // summary before any of its segments.

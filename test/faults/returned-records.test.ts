@@ -98,4 +98,18 @@ describe("an erasure whose search couldn't see records that have returned", () =
 
     expect(await outcome()).to.deep.equal([true, 1])
   })
+
+  it('is settled in every partition by a repeat that finds the person in only one', async () => {
+    orders = await client.createStream('wide', { content: 'records', partitions: 2 })
+    await orders.append({ key: 'ada', value: 'wide' }, { partition: 0 })
+    await orders.remove()
+    const command = ['stream', 'erase', 'wide', '--record-key', 'ada', '--now', '--reference', ADA.reference]
+    expect((await runCommand(cluster, command)).code).to.equal(0)
+    await client.undeleteStream('wide')
+    orders = await client.openStream('wide')
+    expect((await outcome())[0]).to.equal(true)
+
+    expect((await runCommand(cluster, command)).code).to.equal(0)
+    expect((await outcome())[0]).to.equal(false)
+  })
 })

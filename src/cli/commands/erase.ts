@@ -162,7 +162,7 @@ async function eraseBlocks (
   const signal = terminal.interrupt
   const found = selector == null
     ? await listedBlocks(stream, plan, terminal)
-    : worthRequests(await searchedBlocks(stream, { key, selector }, signal))
+    : await worthRequests(await searchedBlocks(stream, { key, selector }, signal), { reference, signal })
   for (const { partition, blocks } of found) {
     if (selector == null) {
       await partition.erasures.checkKeys(blocks.map(({ height }) => height), signal)
@@ -303,7 +303,7 @@ async function listedBlocks (stream: Stream, plan: ErasePlan, terminal: Terminal
     return await withCoverage(partition, blocks.sort((a, b) => a.height - b.height), terminal.interrupt)
   })
 
-  return worthRequests(found)
+  return await worthRequests(found, { reference: plan.reference, signal: terminal.interrupt })
 }
 
 /** Returns the blocks that the arguments name, which may be in several partitions. */

@@ -96,6 +96,11 @@ export class ErasureReports {
     return await allErasures(async after => await this.#page(after, signal))
   }
 
+  /** Returns true if an erasure was requested while the partition was removed. @internal */
+  async wasErasedWhileRemoved (signal: AbortSignal | undefined): Promise<boolean> {
+    return (await this.#page(0, signal, { whileRemoved: true })).length > 0
+  }
+
   /** Asks every node for its signed statement, and returns the report that these make together. */
   async report (options: ReportOptions = {}): Promise<ErasureReport> {
     return (await this.#survey(REPORT_OPTIONS.of(options))).report
@@ -232,7 +237,7 @@ export class ErasureReports {
   async #page (
     after: Height,
     signal: AbortSignal | undefined,
-    selection: Pick<ListErasuresRequest, 'due'> = {}
+    selection: Pick<ListErasuresRequest, 'due' | 'whileRemoved'> = {}
   ): Promise<readonly Erasure[]> {
     const { connector, stream } = this.#context
 

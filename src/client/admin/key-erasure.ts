@@ -96,8 +96,9 @@ export async function eraseKey (
   }
   // All partitions are searched. A key has records in several of them if partitions were added, or if a writer has
   // chosen the partition itself.
-  const found = worthRequests(
-    await parts.eachCurrent(signal, async partition => await searchKey(partition, key, signal))
+  const found = await worthRequests(
+    await parts.eachCurrent(signal, async partition => await searchKey(partition, key, signal)),
+    erase
   )
   await inParallel(found, PARTITIONS_AT_ONCE, async one => await checkErasure(one, erase))
   const erasures = await inParallel(found, PARTITIONS_AT_ONCE, async one => {
@@ -120,8 +121,9 @@ export async function eraseWhere (
   if (selector.some(clause => clause.length === 0)) {
     throw new InvalidArgumentError('eraseWhere: {} would select all records. Give each clause a key or a header')
   }
-  const found = worthRequests(
-    await parts.eachCurrent(signal, async partition => await searchSelector(partition, selector, signal))
+  const found = await worthRequests(
+    await parts.eachCurrent(signal, async partition => await searchSelector(partition, selector, signal)),
+    erase
   )
   await inParallel(found, PARTITIONS_AT_ONCE, async one => {
     await checkErasure(one, erase)
@@ -135,10 +137,21 @@ export async function eraseWhere (
 
 /**
  * Returns the partitions that get a request after a search. A partition without such records needs one if it has lost
- * records, which may have been the person's. If no partition needs one, the first records that nothing was found.
+ * records, which may have been the person's, or if the request may repeat one that couldn't search the partition. If no
+ * partition needs one, the first records that nothing was found.
  */
-export function worthRequests (found: readonly FoundBlocks[]): FoundBlocks[] {
-  const worth = found.filter(({ blocks, hasUnsearched }) => blocks.length > 0 || hasUnsearched === true)
+export async function worthRequests (
+  found: readonly FoundBlocks[],
+  { reference, signal }: Pick<EraseOptions, 'reference' | 'signal'>
+): Promise<FoundBlocks[]> {
+  const mayRepeat = reference != null && found.length > 1
+  const isWorth = await inParallel(
+    found,
+    PARTITIONS_AT_ONCE,
+    async ({ partition, blocks, hasUnsearched = false }) =>
+      blocks.length > 0 || hasUnsearched || (mayRepeat && await partition.erasures.wasErasedWhileRemoved(signal))
+  )
+  const worth = found.filter((_, index) => isWorth[index])
 
   return worth.length > 0 ? worth : found.slice(0, 1)
 }

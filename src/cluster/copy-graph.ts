@@ -77,11 +77,14 @@ export class CopyGraph {
     return this.ifCurrent(stream, this.target(stream)?.searchedBelow ?? 0)
   }
 
-  /** Returns 0 instead of a search's `below` if a recovery has followed, which may have brought trimmed copies back. */
+  /** Returns 0 instead of a search's `below` if a recovery or a restore has followed, which may bring copies back. */
   ifCurrent (stream: StreamId, below: Height): Height {
     const recoveredAt = partOf(this.#state, recoveries).get(stream)?.all.at(-1)?.height ?? -1
+    // A locked stream returns without a recovery.
+    const named = partOf(this.#state, streams).byId.get(stream)
+    const returnedAt = named?.hasReturned === true ? named.height : -1
 
-    return below > recoveredAt ? below : 0
+    return below > Math.max(recoveredAt, returnedAt) ? below : 0
   }
 
   /**

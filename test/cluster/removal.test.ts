@@ -18,7 +18,8 @@ describe('removed streams', () => {
       byId: new Map([[STREAM, named]]),
       byName: new Map(),
       purged: new Set(),
-      laterPartitions: new Map()
+      laterPartitions: new Map(),
+      lostPartitions: new Map()
     }
     const purged: string[] = []
     let isClockGood = false

@@ -314,7 +314,13 @@ describe('the group service', () => {
     meter: NO_METER,
     findMaster: async () => undefined,
     catalog: {
-      allStreams: { byId: new Map(), byName: new Map(), purged: new Set(), laterPartitions: new Map() },
+      allStreams: {
+        byId: new Map(),
+        byName: new Map(),
+        purged: new Set(),
+        laterPartitions: new Map(),
+        lostPartitions: new Map()
+      },
       kafkaGroupConfigs: new Map(),
       whyGone: () => undefined,
       firstErasedIn: () => undefined,

@@ -57,4 +57,6 @@ export interface Streams {
   aging?: AgingIds | undefined
   /** the ids of partition 1 and later ones, by the id of partition 0; derived from their geneses */
   readonly laterPartitions: Map<StreamId, StreamId[]>
+  /** the purged later partitions by the id of partition 0, whose erasures cover them. It may have returned alone */
+  readonly lostPartitions: Map<StreamId, readonly StreamId[]>
 }

@@ -111,9 +111,9 @@ export const recoveries: CatalogModule<Recoveries> = {
 
 /** Lists a recovery. It replaces those of the same or later segments, which belong to the history that it cuts off. */
 export function addRecovery (part: Recoveries, last: SealedRecovery, height: Height): void {
-  const { stream, id, number, cut } = last.recovery
+  const { stream, id, number, cut, resumeAt } = last.recovery
   const earlier = part.get(stream)?.all.filter(listed => listed.number < number) ?? []
-  part.set(stream, { all: [...earlier, { id, number, height, cut }], last })
+  part.set(stream, { all: [...earlier, { id, number, height, cut, resumeAt }], last })
 }
 
 function checked (part: Recoveries, recovered: StreamRecovered, context: ApplyContext): SealedRecovery | CatenaryError {

@@ -37,13 +37,14 @@ export function reportedErasures (catalog: CatalogActor, stream: StreamId, refer
 }
 
 export class ErasureCoverage {
-  /** the partition, and then those that have copies of it, the nearest first */
+  /** the partition, those that its stream has lost, and then those that have copies of them, the nearest first */
   readonly streams: readonly StreamId[]
   /** the partition's erasures that the report is about, without canceled ones */
   readonly erasures: readonly Erasure[]
   readonly #catalog: CatalogActor
   readonly #merged: MergedRequests
   readonly #root: StreamId
+  readonly #lost: ReadonlySet<StreamId>
   readonly #covered: ReadonlySet<StreamId>
   readonly #requests = new Map<StreamId, readonly Erasure[]>()
   readonly #followUps: FollowUp[] = []
@@ -53,7 +54,8 @@ export class ErasureCoverage {
     this.#catalog = catalog
     this.#merged = merged
     this.#root = root
-    this.#covered = new Set([root, ...catalog.copyGraph().after([root])])
+    this.#lost = new Set(catalog.allStreams.lostPartitions.get(root))
+    this.#covered = new Set([root, ...this.#lost, ...catalog.copyGraph().after([root, ...this.#lost])])
     this.streams = [...this.#covered]
     this.erasures = reportedErasures(catalog, root, reference)
   }
@@ -199,14 +201,23 @@ export class ErasureCoverage {
     const graph = this.#catalog.copyGraph()
     const sinces = new Map([[stream, since]])
     const changed = [stream]
+    const lower = (source: StreamId, height: Height): void => {
+      if (this.#covered.has(source) && height < (sinces.get(source) ?? Infinity)) {
+        sinces.set(source, height)
+        changed.push(source)
+      }
+    }
     for (const target of changed) {
-      const passes = stepsSince(graph.target(target)?.passes ?? [], sinces.get(target)!)
+      const inTarget = sinces.get(target)!
+      const passes = stepsSince(graph.target(target)?.passes ?? [], inTarget)
       const inSources = Math.min(...passes.map(({ value }) => value))
-      for (const { source } of graph.to(target).filter(({ source }) => this.#covered.has(source))) {
-        if (inSources < (sinces.get(source) ?? Infinity)) {
-          sinces.set(source, inSources)
-          changed.push(source)
-        }
+      for (const { source } of graph.to(target)) {
+        lower(source, inSources)
+      }
+      if (this.#lost.has(target)) {
+        // It isn't known which of the root's erasures go with a lost partition's own requests.
+        const hasOwn = inTarget <= (this.#catalog.erasedSummaryOf(target)?.lastDue ?? -1)
+        lower(this.#root, hasOwn ? 0 : inTarget)
       }
     }
 

@@ -3,7 +3,7 @@
  * objects itself before it states that the data is gone, because any node may have uploaded another object with the
  * data.
  */
-import { listSegment, listStream, parseSegmentObject, sealNameOf, supersedes, timeOfObjectId } from '../store/layout.js'
+import { listSegment, listStream, sealNameOf, supersedes } from '../store/layout.js'
 import { deletedVersions } from '../store/retained.js'
 import { ObjectLocks } from './object-locks.js'
 import { describeRetained, THE_STREAM } from '../../../actors/maintenance/data-place.js'
@@ -241,7 +241,7 @@ export class ArchiveEraser extends KeyedJob<StreamId> {
     const own = catalog.isPurged(stream)
       ? await this.#leftOfPurged(stream, signal)
       : [...await this.#unsearched.remove(stream, signal), ...await this.#checkSegments(stream, check)]
-    const left = [...own, ...discarded, ...await this.#leftOfFormerPartitions(stream, signal)]
+    const left = [...own, ...discarded]
     check.left = await this.#locks.unlocked(left, signal)
     check.lockEnds = this.#locks.endsOf(left)
     check.isStuck ||= left.length + check.cutOff.length > 0 && check.left.every(({ version }) => version != null)
@@ -265,30 +265,6 @@ export class ArchiveEraser extends KeyedJob<StreamId> {
     }
 
     return await this.#withoutRemovable(objects, () => this.#runtime.catalog.isPurged(stream))
-  }
-
-  /**
-   * A purged stream may have returned without its later partitions. Neither the catalog nor a version shows which ones
-   * these were, so all objects of purged streams count that are from before the stream's last recovery.
-   */
-  async #leftOfFormerPartitions (stream: StreamId, signal: AbortSignal): Promise<SegmentObject[]> {
-    const { catalog } = this.#runtime
-    const last = catalog.lastRecoveryOf(stream)
-    // After a second purge, only the recovery shows that the stream may have returned.
-    const mayHaveReturned = catalog.isPurged(stream) ? last != null : catalog.byStream(stream)?.hasReturned === true
-    if (!mayHaveReturned) {
-      return []
-    }
-    const recoveredAt = last?.recovery.timestamp ?? Infinity
-    const objects: SegmentObject[] = []
-    for await (const listed of this.#store.list('streams/', { versions: true, signal })) {
-      const object = parseSegmentObject(listed)
-      if (object != null && catalog.isPurged(object.stream) && timeOfObjectId(object.id) <= recoveredAt) {
-        objects.push(object)
-      }
-    }
-
-    return await this.#withoutRemovable(objects, version => catalog.isPurged(version.stream))
   }
 
   /** Deletes those versions of deleted objects that are unlocked and not needed, and returns the other objects. */

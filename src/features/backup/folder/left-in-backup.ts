@@ -5,7 +5,7 @@
  */
 import { ArchiveDamagedError, InvalidBackupError } from '../../../base/errors.js'
 import { inParallel } from '../../../base/in-parallel.js'
-import { decodeGenesis, fromBase64, namedBySeal } from '../../../chain/index.js'
+import { namedBySeal } from '../../../chain/index.js'
 import { LEFT_MAX } from '../../../chain/pb/options.pb.js'
 import { partOf } from '../../../cluster/state/catalog-state.js'
 import { recoveries } from '../../../cluster/state/recoveries.js'
@@ -87,7 +87,7 @@ class UnsearchedFinder {
   async #copiedSince (stream: StreamId): Promise<Height> {
     this.#runs ??= this.#folder.manifests()
     const runs = await this.#runs
-    const oldest = runs.find(run => run.streams.some(one => one.id === stream || this.#isLostPartition(one, stream)))
+    const oldest = runs.find(run => run.streams.some(({ id }) => id === stream))
     if (oldest == null) {
       // Only a kept run deletes the files that no run needs, and an existing stream's next copy may have begun.
       const named = partOf(this.#state, streams).byId.get(stream)
@@ -104,18 +104,12 @@ class UnsearchedFinder {
     return await this.#hasFormerSurvivors(last, stream) ? 0 : last.begunAt ?? 0
   }
 
-  /** The catalog forgets the partitions of a purged stream, so they count as a part of the first partition. */
-  #isLostPartition ({ id, settings, genesis }: BackedUpStream, stream: StreamId): boolean {
-    return settings.partition != null && !partOf(this.#state, streams).byId.has(id) &&
-      decodeGenesis(fromBase64(genesis)).partitionOf === stream
-  }
-
   /** Returns true if a run has copied a table's companion before an earlier compaction's survivors were trimmed. */
   async #hasFormerSurvivors (run: Manifest, stream: StreamId): Promise<boolean> {
-    const table = run.streams.find(({ id }) => id === stream)
+    const table = run.streams.find(({ id }) => id === stream)!
     const companion = companionIn(run, stream)
 
-    return table != null && companion != null && companion.from < await planHeightOf(this.#folder, table)
+    return companion != null && companion.from < await planHeightOf(this.#folder, table)
   }
 }
 

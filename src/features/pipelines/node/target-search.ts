@@ -11,6 +11,7 @@ import { deleteUncoveredKeys } from '../../../client/admin/key-erasure.js'
 import { hashAt } from '../../../client/read/hash-at.js'
 import { partOf } from '../../../cluster/state/catalog-state.js'
 import { FOUND_RUNS_MAX } from '../../../cluster/state/copiers.js'
+import { recoveries } from '../../../cluster/state/recoveries.js'
 import { searches, unsearchedBelow } from '../../../cluster/state/searches.js'
 import { stepsSince } from '../../../cluster/state/steps.js'
 import { NOTHING_SEARCHED } from '../../../protocols/admin/nothing-searched.js'
@@ -334,16 +335,14 @@ export class TargetSearch {
 
   /** Returns true if the target has results of records that a search in the source couldn't see. */
   async #hasUntraced (source: StreamId, since: Height, target: Target): Promise<boolean> {
-    const { catalog, client } = this.#options
+    const { catalog } = this.#options
     const steps = stepsSince(partOf(catalog.state, searches).get(source) ?? [], since)
     if (steps.length === 0) {
       return false
     }
-    const { signal } = target
-    const hasGaps = catalog.lastRecoveryOf(source) != null && catalog.whyGone(source) == null
-    const recoveries = hasGaps ? await (await client.openPartition(source, { signal })).recoveries({ signal }) : []
+    const listed = partOf(catalog.state, recoveries).get(source)?.all ?? []
     const trimmed = { from: 0, to: unsearchedBelow(steps) }
-    const gaps = without(recoveries.map(({ cut, resumeAt }) => ({ from: cut, to: resumeAt })), [trimmed])
+    const gaps = without(listed.map(({ cut, resumeAt }) => ({ from: cut, to: resumeAt })), [trimmed])
     const unsearched = trimmed.to === 0 ? gaps : [trimmed, ...gaps]
     for (const piece of target.index.pieces) {
       if (piece.source === source && (await this.#copiesIn(piece, unsearched, target)).length > 0) {
@@ -358,7 +357,7 @@ export class TargetSearch {
   #searchedFrom ({ since, erased }: Round, { descriptor }: DescribedSegment): Height | undefined {
     const { catalog } = this.#options
     const from = descriptor.firstKept?.height ?? 0
-    if (from === 0 && descriptor.lastRecovery == null) {
+    if (from === 0 && descriptor.lastRecovery == null && catalog.unsearchedBelow(this.#stream) === 0) {
       return undefined
     }
     // Each recorded search makes the further targets search too. Among streams that copy each other, that has to end.

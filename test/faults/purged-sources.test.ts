@@ -1,0 +1,155 @@
+/** A purge, a removal or a restore must not take a partition or its results out of the report of an erasure. */
+import { expect } from 'chai'
+import { backup, restore } from '../../src/features/backup/index.js'
+import { eventually } from '../cluster/eventually.js'
+import { mountStore } from '../cluster/memory-directory.js'
+import { runCommand } from '../cluster/run-command.js'
+import { VirtualCluster } from '../cluster/virtual-cluster.js'
+import type { Client, ErasureReport, Stream } from '../../src/api/surface.js'
+import type { MemoryStore } from '../features/archive/memory-store.js'
+
+const BACKUP = '/virtual/purged-sources'
+const SECRET = 'ada@example.com'
+const ADA = { delayMs: 0, reference: 'ada' }
+const RECORDS = { content: 'records', compression: 'none' } as const
+
+describe('an erasure among streams that were purged', () => {
+  let cluster: VirtualCluster
+  let client: Client
+  let store: MemoryStore
+  let unmount: () => void
+  let orders: Stream
+
+  beforeEach(async () => {
+    cluster = await VirtualCluster.start(1)
+    client = await cluster.operator()
+    store = cluster.world.bucket.newMemory()
+    unmount = mountStore(BACKUP, store)
+    orders = await client.createStream('orders', RECORDS)
+    await orders.append({ key: 'bob', value: 'bob' })
+    await backup(client, BACKUP)
+  })
+  afterEach(async () => {
+    unmount()
+    await cluster.stop()
+  })
+
+  async function purge (name: string): Promise<void> {
+    await client.removeStream(name, { graceMs: 0 })
+    await eventually('it is purged', async () => (await client.listRemoved()).length === 0)
+  }
+
+  async function restoreRun (name: string, run: number): Promise<void> {
+    expect((await restore(client, BACKUP, { run, streams: [name] })).skipped).to.deep.equal([])
+  }
+
+  async function setBackToFirstRun (): Promise<void> {
+    await purge('orders')
+    await restoreRun('orders', 1)
+    orders = await client.openStream('orders')
+  }
+
+  async function appendToNewPartition (): Promise<void> {
+    await orders.alter({ partitions: 2 })
+    orders = await client.openStream('orders')
+    await orders.append({ key: 'ada', value: SECRET }, { partition: 1 })
+  }
+
+  async function pipeToInvoices (): Promise<Stream> {
+    const invoices = await client.createStream('invoices', RECORDS)
+    const stop = new AbortController()
+    const piping = orders.pipe(invoices, { name: 'copy', signal: stop.signal })
+    await cluster.sleep(10_000)
+    stop.abort()
+    await piping
+
+    return invoices
+  }
+
+  /** Returns the state of Ada's erasure, and the number of the backup's files that have her data. */
+  async function outcome (): Promise<[string, number]> {
+    await cluster.sleep(30_000)
+    const { stdout } = await runCommand(cluster, ['stream', 'erasures', orders.id, '--reference', 'ada', '--json'])
+    const files = [...store.objects.values()].filter(({ data }) => Buffer.from(data).includes(SECRET))
+
+    return [(JSON.parse(stdout) as ErasureReport).state, files.length]
+  }
+
+  async function afterLastRun (): Promise<[string, number]> {
+    await cluster.sleep(30_000)
+    await backup(client, BACKUP, { keep: 1 })
+
+    return await outcome()
+  }
+
+  async function expectAsksToSearch (invoices: Stream): Promise<void> {
+    expect(await afterLastRun()).to.deep.equal(['your action', 1])
+    await invoices.eraseKey('ada', ADA)
+    expect(await afterLastRun()).to.deep.equal(['done', 0])
+  }
+
+  it('keeps waiting for the trimmed records of a later partition', async () => {
+    await appendToNewPartition()
+    await backup(client, BACKUP)
+    await orders.parts.all[1]!.trim({ before: 'end' })
+    await orders.append({ key: 'ada', value: SECRET }, { partition: 0 })
+    await orders.eraseKey('ada', ADA)
+    await purge('orders')
+    await backup(client, BACKUP)
+
+    expect(await outcome()).to.deep.equal(['in progress', 1])
+    expect(await afterLastRun()).to.deep.equal(['done', 0])
+  })
+
+  it("asks about the results of a purged stream's later partition", async () => {
+    orders = await client.createStream('wide', { ...RECORDS, partitions: 2 })
+    await orders.append({ key: 'ada', value: SECRET }, { partition: 1 })
+    const invoices = await pipeToInvoices()
+    await purge('wide')
+    await runCommand(cluster, ['stream', 'erase', orders.id, '--record-key', 'ada', '--now', '--reference', 'ada'])
+
+    await expectAsksToSearch(invoices)
+  })
+
+  it('asks about the results of a partition that a restore has lost', async () => {
+    await appendToNewPartition()
+    const invoices = await pipeToInvoices()
+    await setBackToFirstRun()
+    await orders.eraseKey('ada', ADA)
+
+    await expectAsksToSearch(invoices)
+  })
+
+  it("can't be undone by a restore that brings a lost partition back", async () => {
+    await appendToNewPartition()
+    const { run } = await backup(client, BACKUP)
+    await setBackToFirstRun()
+    await orders.eraseKey('ada', ADA)
+    await purge('orders')
+    const { skipped } = await restore(client, BACKUP, { run, streams: ['orders'] })
+
+    expect(skipped.map(({ reason }) => reason).join()).to.contain("can't be restored")
+  })
+
+  it('asks about the results of cut-off records, although their stream is removed by then', async () => {
+    await orders.append({ key: 'ada', value: SECRET })
+    const invoices = await pipeToInvoices()
+    await setBackToFirstRun()
+    await orders.eraseKey('ada', { ...ADA, delayMs: 20_000 })
+    await orders.remove()
+
+    await expectAsksToSearch(invoices)
+  })
+
+  it('searches a locked target again after its restore', async () => {
+    await orders.append({ key: 'ada', value: SECRET })
+    await (await pipeToInvoices()).lock()
+    const { run } = await backup(client, BACKUP)
+    await purge('invoices')
+    await orders.eraseKey('ada', ADA)
+    await cluster.sleep(30_000)
+    await restoreRun('invoices', run)
+
+    expect(await afterLastRun()).to.deep.equal(['done', 0])
+  })
+})

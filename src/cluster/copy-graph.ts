@@ -3,6 +3,7 @@ import { groupBy } from '../base/group-by.js'
 import { partOf } from './state/catalog-state.js'
 import { copiers } from './state/copiers.js'
 import { recoveries } from './state/recoveries.js'
+import { returns } from './state/returns.js'
 import { streams } from './state/streams.js'
 import type { Height, StreamId } from '../chain/index.js'
 import type { TargetRecord } from '../chain/pb/catalog.pb.js'
@@ -81,8 +82,8 @@ export class CopyGraph {
   ifCurrent (stream: StreamId, below: Height): Height {
     const recoveredAt = partOf(this.#state, recoveries).get(stream)?.all.at(-1)?.height ?? -1
     // A locked stream returns without a recovery.
-    const named = partOf(this.#state, streams).byId.get(stream)
-    const returnedAt = named?.hasReturned === true ? named.height : -1
+    const mayHaveReturned = partOf(this.#state, streams).byId.get(stream)?.hasReturned ?? this.target(stream)?.wasPurged
+    const returnedAt = mayHaveReturned === true ? partOf(this.#state, returns).get(stream)?.at(-1)?.last ?? -1 : -1
 
     return below > Math.max(recoveredAt, returnedAt) ? below : 0
   }

@@ -91,6 +91,16 @@ describe("an erasure with a compaction's survivors in a backup", () => {
     expect(await outcome()).to.deep.equal(['done', 0])
   })
 
+  it('stays done if the table is removed, and the node restarts', async () => {
+    await erase()
+    await people.remove()
+    await cluster.stopNode(0)
+    await cluster.startNode(0)
+    await cluster.sleep(30_000)
+
+    expect(await outcome()).to.deep.equal(['done', 0])
+  })
+
   it("isn't done by a run that couldn't read a manifest, and therefore deleted no file", async () => {
     await backup(client, BACKUP)
     await supersede()

@@ -1,10 +1,12 @@
 /** A purge, a removal or a restore must not take a partition or its results out of the report of an erasure. */
 import { expect } from 'chai'
 import { backup, restore } from '../../src/features/backup/index.js'
+import { TargetSearch } from '../../src/features/pipelines/node/target-search.js'
 import { eventually } from '../cluster/eventually.js'
 import { mountStore } from '../cluster/memory-directory.js'
 import { runCommand } from '../cluster/run-command.js'
 import { VirtualCluster } from '../cluster/virtual-cluster.js'
+import { patch } from '../simulation/patch.js'
 import type { Client, ErasureReport, Stream } from '../../src/api/surface.js'
 import type { MemoryStore } from '../features/archive/memory-store.js'
 
@@ -55,6 +57,16 @@ describe('an erasure among streams that were purged', () => {
     await orders.append({ key: 'ada', value: SECRET }, { partition: 1 })
   }
 
+  async function createWide (): Promise<void> {
+    orders = await client.createStream('wide', { ...RECORDS, partitions: 2 })
+    await orders.append({ key: 'ada', value: SECRET }, { partition: 1 })
+  }
+
+  async function eraseById (key: string): Promise<void> {
+    const command = ['stream', 'erase', orders.id, '--record-key', key, '--now', '--reference', key]
+    expect((await runCommand(cluster, command)).code).to.equal(0)
+  }
+
   async function pipeToInvoices (): Promise<Stream> {
     const invoices = await client.createStream('invoices', RECORDS)
     const stop = new AbortController()
@@ -76,7 +88,7 @@ describe('an erasure among streams that were purged', () => {
   }
 
   async function afterLastRun (): Promise<[string, number]> {
-    await cluster.sleep(30_000)
+    await cluster.sleep(90_000)
     await backup(client, BACKUP, { keep: 1 })
 
     return await outcome()
@@ -102,11 +114,10 @@ describe('an erasure among streams that were purged', () => {
   })
 
   it("asks about the results of a purged stream's later partition", async () => {
-    orders = await client.createStream('wide', { ...RECORDS, partitions: 2 })
-    await orders.append({ key: 'ada', value: SECRET }, { partition: 1 })
+    await createWide()
     const invoices = await pipeToInvoices()
     await purge('wide')
-    await runCommand(cluster, ['stream', 'erase', orders.id, '--record-key', 'ada', '--now', '--reference', 'ada'])
+    await eraseById('ada')
 
     await expectAsksToSearch(invoices)
   })
@@ -125,10 +136,55 @@ describe('an erasure among streams that were purged', () => {
     const { run } = await backup(client, BACKUP)
     await setBackToFirstRun()
     await orders.eraseKey('ada', ADA)
+    const alone = await restore(client, BACKUP, { run, streams: ['orders/1'] })
     await purge('orders')
-    const { skipped } = await restore(client, BACKUP, { run, streams: ['orders'] })
+    const whole = await restore(client, BACKUP, { run, streams: ['orders'] })
 
-    expect(skipped.map(({ reason }) => reason).join()).to.contain("can't be restored")
+    expect(alone.skipped[0]!.reason).to.contain('orders/1 can only return together with its first partition')
+    expect(whole.skipped[0]!.reason).to.contain(`Run ${run} can't be restored`)
+  })
+
+  it('keeps asking for the repeat that a later partition needs, which the first one then takes', async () => {
+    await createWide()
+    await orders.append({ key: 'ada', value: 'first' }, { partition: 0 })
+    const { run } = await backup(client, BACKUP)
+    await orders.parts.all[1]!.trim({ before: 'end' })
+    await orders.eraseKey('ada', ADA)
+    await purge('wide')
+    await restoreRun('wide', run)
+    await backup(client, BACKUP, { keep: 1 })
+    await purge('wide')
+    await backup(client, BACKUP)
+    expect(await outcome()).to.deep.equal(['your action', 1])
+
+    await eraseById('ada')
+    expect(await afterLastRun()).to.deep.equal(['done', 0])
+  })
+
+  it("keeps asking about a later partition's results if the first partition's request came later", async () => {
+    await createWide()
+    const { token } = await orders.append({ key: 'bob', value: 'a gift for Ada' }, { partition: 0 })
+    const invoices = await pipeToInvoices()
+    await orders.parts.all[1]!.trim({ before: 'end' })
+    await orders.eraseKey('ada', ADA)
+    await cluster.sleep(10_000)
+    await orders.erase([token], ADA)
+    await purge('wide')
+
+    await expectAsksToSearch(invoices)
+  })
+
+  it("stays done while another person's erasure in the purged partitions is in progress", async () => {
+    await createWide()
+    await orders.append({ key: 'ada', value: 'first' }, { partition: 0 })
+    await orders.append({ key: 'bob', value: 'bob' }, { partition: 1 })
+    await pipeToInvoices()
+    await orders.eraseKey('ada', ADA)
+    await afterLastRun()
+    await orders.remove({ graceMs: 10_000 })
+    await eraseById('bob')
+
+    expect(await afterLastRun()).to.deep.equal(['done', 0])
   })
 
   it('asks about the results of cut-off records, although their stream is removed by then', async () => {
@@ -150,6 +206,38 @@ describe('an erasure among streams that were purged', () => {
     await cluster.sleep(30_000)
     await restoreRun('invoices', run)
 
+    expect(await afterLastRun()).to.deep.equal(['done', 0])
+  })
+
+  it('waits for a backup of a locked target that was restored, and purged again before its search', async () => {
+    await orders.append({ key: 'ada', value: SECRET })
+    await (await pipeToInvoices()).lock()
+    const unmountFirst = mountStore(`${BACKUP}-first`, cluster.world.bucket.newMemory())
+    let isSearchLate = false
+    const undo = patch(TargetSearch.prototype, 'hasWork', hasWork =>
+      function (this: TargetSearch) {
+        return !isSearchLate && hasWork.call(this)
+      })
+    try {
+      await backup(client, `${BACKUP}-first`)
+      await purge('invoices')
+      await orders.eraseKey('ada', ADA)
+      await afterLastRun()
+      isSearchLate = true
+      await restore(client, `${BACKUP}-first`, { streams: ['invoices'] })
+      await backup(client, BACKUP)
+      await purge('invoices')
+      await backup(client, `${BACKUP}-first`, { keep: 1 })
+      isSearchLate = false
+      await cluster.sleep(30_000)
+      await backup(client, `${BACKUP}-first`, { keep: 1 })
+    } finally {
+      undo()
+      unmountFirst()
+    }
+    await backup(client, BACKUP)
+
+    expect(await outcome()).to.deep.equal(['in progress', 1])
     expect(await afterLastRun()).to.deep.equal(['done', 0])
   })
 })

@@ -40,14 +40,16 @@ export class Requests implements DataPlace {
     this.#merged = merged
   }
 
-  entries ([root, ...targets]: readonly StreamId[]): PlaceEntry[] {
+  entries ([root, ...others]: readonly StreamId[]): PlaceEntry[] {
+    const { catalog } = this.#options
+    const own = [root!, ...catalog.allStreams.lostPartitions.get(root!) ?? []]
     // No person can search a purged target. The nodes record that as a search which has seen nothing.
-    const searchable = targets.filter(target => this.#options.catalog.byStream(target) != null)
+    const targets = others.filter(target => catalog.byStream(target) != null)
 
     return [
-      ...this.#pending(root!),
-      ...this.#toRepeat(root!, `Repeat the erasure ${SAME_REFERENCE}`),
-      ...searchable.flatMap(target => this.#toRepeat(target, ERASE_THERE))
+      ...own.flatMap(stream => this.#pending(stream)),
+      ...own.flatMap(stream => this.#toRepeat(stream, `Repeat the erasure ${SAME_REFERENCE}`)),
+      ...targets.flatMap(target => this.#toRepeat(target, ERASE_THERE))
     ]
   }
 
@@ -57,6 +59,7 @@ export class Requests implements DataPlace {
     ): PlaceEntry => (
       {
         kind: 'request',
+        stream,
         name: `the request ${request}`,
         state: 'waiting',
         detail: 'it can be canceled',
@@ -67,12 +70,15 @@ export class Requests implements DataPlace {
   }
 
   #toRepeat (stream: StreamId, remedy: string): PlaceEntry[] {
+    return [...this.#newestSearches(stream).values()].flatMap(search => this.#unsearched(search, remedy))
+  }
+
+  /** Returns a stream's newest search with each reference, which replaces the earlier ones. */
+  #newestSearches (stream: StreamId): Map<string, CoveredRequest> {
     const recent = this.#options.catalog.erasuresOf(stream)
       .filter(({ canceled, searchedFrom }) => canceled == null && searchedFrom != null)
-    // A later search with the same reference replaces an earlier one.
-    const newest = new Map([...this.#merged.doubtfulSearches(stream), ...recent].map(one => [referenceOf(one), one]))
 
-    return [...newest.values()].flatMap(search => this.#unsearched(search, remedy))
+    return new Map([...this.#merged.doubtfulSearches(stream), ...recent].map(one => [referenceOf(one), one]))
   }
 
   /** Returns an entry if the stream has records that the erasure's search couldn't see, or has had them since. */
@@ -85,11 +91,20 @@ export class Requests implements DataPlace {
       const detail = "it is removed, and can't be searched. It can be undeleted"
       return [{ ...place, state: 'waiting', detail, until: missed.purgeAt }]
     }
-    if (missed == null && !hasMissedRecords(partOf(catalog.state, returns), search)) {
+    if (missed == null && (!hasMissedRecords(partOf(catalog.state, returns), search) || this.#isRepeatedFor(search))) {
       return []
     }
 
     return [{ ...place, state: 'action', detail: `records have returned that the search couldn't see. ${remedy}` }]
+  }
+
+  /** Returns true if a search's partition is lost, and the first partition has had the repeat in its place. */
+  #isRepeatedFor (search: CoveredRequest): boolean {
+    const { allStreams, state } = this.#options.catalog
+    const [first] = [...allStreams.lostPartitions].find(([, lost]) => lost.includes(search.stream)) ?? []
+    const repeat = first == null ? undefined : this.#newestSearches(first).get(referenceOf(search))
+
+    return (repeat?.height ?? -1) > partOf(state, returns).get(search.stream)!.at(-1)!.last
   }
 }
 

@@ -3,9 +3,12 @@
  * are in progress. An entry may be about a stream with copies, whose erasures became due later than the originals.
  */
 import { groupBy } from '../../base/group-by.js'
+import { partOf } from '../../cluster/state/catalog-state.js'
 import { isPending } from '../../cluster/state/erasures.js'
+import { searches } from '../../cluster/state/searches.js'
 import { stepsSince } from '../../cluster/state/steps.js'
 import { isMerged } from '../../protocols/admin/merged-erasure.js'
+import { NOTHING_SEARCHED } from '../../protocols/admin/nothing-searched.js'
 import { isSearch, referenceOf, searchableAfter } from './merged-requests.js'
 import type { PlaceEntry } from '../../actors/maintenance/data-place.js'
 import type { Height, StreamId } from '../../chain/index.js'
@@ -44,6 +47,7 @@ export class ErasureCoverage {
   readonly #catalog: CatalogActor
   readonly #merged: MergedRequests
   readonly #root: StreamId
+  readonly #reference: string | undefined
   readonly #lost: ReadonlySet<StreamId>
   readonly #covered: ReadonlySet<StreamId>
   readonly #requests = new Map<StreamId, readonly Erasure[]>()
@@ -54,6 +58,7 @@ export class ErasureCoverage {
     this.#catalog = catalog
     this.#merged = merged
     this.#root = root
+    this.#reference = reference
     this.#lost = new Set(catalog.allStreams.lostPartitions.get(root))
     this.#covered = new Set([root, ...this.#lost, ...catalog.copyGraph().after([root, ...this.#lost])])
     this.streams = [...this.#covered]
@@ -65,8 +70,21 @@ export class ErasureCoverage {
     // These come first, because the other entries also concern the erasures that settle them.
     const unsettled = entries.filter(entry => entry.isSettledByErasure === true).flatMap(entry => this.#settle(entry))
     const others = entries.filter(entry => entry.isSettledByErasure !== true).map(entry => this.#cover(entry))
+    const ofLost = [...this.#lost].flatMap(lost => this.#selectFor(lost, entries))
 
-    return [...others, ...unsettled].filter(({ erasures }) => erasures.length > 0)
+    return [...others, ...unsettled, ...ofLost].filter(({ erasures }) => erasures.length > 0)
+  }
+
+  /** Returns what is left of a lost partition's own erasures, for those of the root that have the same references. */
+  #selectFor (lost: StreamId, entries: readonly PlaceEntry[]): CoveredEntry[] {
+    const own = new ErasureCoverage(this.#catalog, this.#merged, lost, this.#reference)
+    const left = own.erasures.length === 0 ? [] : own.select(entries).filter(({ entry }) => entry.state !== 'done')
+
+    return left.map(({ entry, erasures }) => {
+      const references = new Set(erasures.map(({ reference }) => reference))
+      const alike = this.erasures.filter(({ reference }) => references.has(reference))
+      return { entry, erasures: alike.length > 0 ? alike : this.erasures, since: 0, isSelective: true }
+    })
   }
 
   #cover (entry: PlaceEntry): CoveredEntry {
@@ -215,13 +233,18 @@ export class ErasureCoverage {
         lower(source, inSources)
       }
       if (this.#lost.has(target)) {
-        // It isn't known which of the root's erasures go with a lost partition's own requests.
-        const hasOwn = inTarget <= (this.#catalog.erasedSummaryOf(target)?.lastDue ?? -1)
-        lower(this.#root, hasOwn ? 0 : inTarget)
+        lower(this.#root, Math.max(inTarget, this.#unsearchableSince(target)))
       }
     }
 
     return sinces
+  }
+
+  /** Returns the height in the catalog from which the root's searches count for a lost partition. */
+  #unsearchableSince (lost: StreamId): Height {
+    const steps = partOf(this.#catalog.state, searches).get(lost) ?? []
+
+    return steps.find(({ value }) => value === NOTHING_SEARCHED)?.first ?? Infinity
   }
 
   #requestsOf (stream: StreamId): readonly Erasure[] {

@@ -19,7 +19,7 @@ describe('removed streams', () => {
       byName: new Map(),
       purged: new Set(),
       laterPartitions: new Map(),
-      lostPartitions: new Map()
+      purgedPartitions: new Map()
     }
     const purged: string[] = []
     let isClockGood = false

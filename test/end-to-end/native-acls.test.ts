@@ -25,7 +25,7 @@ type Operation = readonly [type: NonNullable<PlainAcl['type']>, operation: Opera
 /** the calls about a stream or a transactional id, with the operations of Kafka that do the same */
 const LIKE_KAFKA: ReadonlyArray<readonly [calls: string, ...operations: Operation[]]> = [
   ['createStream', ['topic', 'CREATE'], ['cluster', 'CREATE']],
-  ['confirmPartition seals listErasures stateErased mayEraseUntil', ['topic', 'DESCRIBE']],
+  ['confirmPartition seals listErasures stateErased mayEraseUntil purgedPartitions', ['topic', 'DESCRIBE']],
   ['/catenary/append/1', ['topic', 'WRITE']],
   ['/catenary/read/1 /catenary/hashes/1 find certify openProof', ['topic', 'READ']],
   ['/catenary/subscribe/1 createGroup settleLeases groupCredit groupInfo groupMembers groupDeadLetters', [

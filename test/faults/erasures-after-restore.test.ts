@@ -6,9 +6,10 @@ import { backup, restore } from '../../src/features/backup/index.js'
 import { erasedInCluster } from '../cluster/erasure-reports.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { mountStore } from '../cluster/memory-directory.js'
+import { runCommand } from '../cluster/run-command.js'
 import { VirtualCluster } from '../cluster/virtual-cluster.js'
 import { patch } from '../simulation/patch.js'
-import type { Client, Stream } from '../../src/api/surface.js'
+import type { Client, ErasureReport, Stream } from '../../src/api/surface.js'
 import type { MemoryStore } from '../features/archive/memory-store.js'
 
 const BACKUP = '/virtual/after-restore'
@@ -82,36 +83,28 @@ describe('an erasure after a restore', () => {
     expect([cluster.filesWith(SECRET), inBackup.length]).to.deep.equal([[], 0])
   }
 
-  for (const purges of ['once', 'twice']) {
-    it(`waits for the archive's versions of a partition that is lost, if its stream was purged ${purges}`, async () => {
-      const archive = cluster.world.bucket.memory
-      const hasEve = (): boolean => archive.versions.some(({ data }) => Buffer.from(data).includes('eve@example.com'))
-      const stateOfEve = async (): Promise<string> => (await orders.erasures.report()).state
-      const { run } = await backup(client, BACKUP)
-      await orders.alter({ partitions: 2 })
-      await client.cluster.archive.enable()
-      await client.cluster.archive.flush()
-      archive.versioning = { lockMs: LOCK_MS }
-      orders = await client.openStream('orders')
-      await orders.append({ key: 'eve', value: 'eve@example.com' }, { partition: 1 })
-      await client.cluster.archive.flush()
-      await purge('orders')
-      await eventually('the object is deleted', hasEve)
-      await restore(client, BACKUP, { run, streams: ['orders'] })
-      orders = await client.openStream('orders')
-      await orders.eraseKey('eve', { delayMs: 0 })
-      await erasedInCluster(orders)
-      if (purges === 'twice') {
-        await purge('orders')
-        await cluster.sleep(60_000)
-      }
-      await backup(client, BACKUP, { keep: 1 })
-      expect([await stateOfEve(), hasEve()]).to.deep.equal(['kept', true])
+  it("waits for the archive's versions of a purged stream's later partition", async () => {
+    const archive = cluster.world.bucket.memory
+    const hasEve = (): boolean => archive.versions.some(({ data }) => Buffer.from(data).includes('eve@example.com'))
+    const stateOfEve = async (): Promise<string> =>
+      (JSON.parse((await runCommand(cluster, ['stream', 'erasures', orders.id, '--json'])).stdout) as ErasureReport)
+        .state
+    await orders.alter({ partitions: 2 })
+    await client.cluster.archive.enable()
+    await client.cluster.archive.flush()
+    archive.versioning = { lockMs: LOCK_MS }
+    orders = await client.openStream('orders')
+    await orders.append({ key: 'eve', value: 'eve@example.com' }, { partition: 1 })
+    await client.cluster.archive.flush()
+    await purge('orders')
+    await eventually('the object is deleted', hasEve)
+    await runCommand(cluster, ['stream', 'erase', orders.id, '--record-key', 'eve', '--now'])
+    await cluster.sleep(60_000)
+    expect([await stateOfEve(), hasEve()]).to.deep.equal(['kept', true])
 
-      await cluster.sleep(LOCK_MS + 60_000)
-      expect([await stateOfEve(), hasEve()]).to.deep.equal(['done', false])
-    })
-  }
+    await cluster.sleep(LOCK_MS + 60_000)
+    expect([await stateOfEve(), hasEve()]).to.deep.equal(['done', false])
+  })
 
   for (const when of ['after a restore', 'without a restore']) {
     it(`doesn't wait for the daily sweep if an object of a purged stream has arrived late, ${when}`, async () => {

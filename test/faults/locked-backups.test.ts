@@ -2,7 +2,7 @@
 import { expect } from 'chai'
 import { ArchiveUnavailableError } from '../../src/base/errors.js'
 import { RunCopier } from '../../src/features/backup/copy/run-copier.js'
-import { backup, restore } from '../../src/features/backup/index.js'
+import { backup } from '../../src/features/backup/index.js'
 import { erasedInCluster } from '../cluster/erasure-reports.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { mountStore } from '../cluster/memory-directory.js'
@@ -140,25 +140,6 @@ describe('an erasure with a backup under an object lock', () => {
     const { places } = await orders.erasures.report({ reference: ADA.reference })
     const lastMs = Math.max(...filesWithSecret().map(({ lock }) => lock!.untilMs))
     expect(places.find(({ state }) => state === 'kept')!.until).to.equal(lastMs * 1000)
-  })
-
-  it('waits for the files of a partition that the restore of a purged stream has lost', async () => {
-    const { run } = await backup(client, BACKUP)
-    await orders.alter({ partitions: 2 })
-    await backup(client, BACKUP)
-    await cluster.sleep(LOCK_MS)
-    secret = 'eve@example.com'
-    const grown = await client.openStream('orders')
-    await grown.append({ key: 'eve', value: secret }, { partition: 1 })
-    await backup(client, BACKUP)
-    await client.removeStream('orders', { graceMs: 0 })
-    await eventually('it is purged', async () => (await client.listRemoved()).length === 0)
-    await restore(client, BACKUP, { run, streams: ['orders'] })
-    orders = await client.openStream('orders')
-    await orders.eraseKey('eve', ADA)
-    await erasedInCluster(orders)
-
-    await expectKeptUntilLockEnds()
   })
 
   describe("and a compaction's former survivors", () => {

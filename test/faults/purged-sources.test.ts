@@ -1,8 +1,12 @@
 /** A purge, a removal or a restore must not take a partition or its results out of the report of an erasure. */
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { expect } from 'chai'
+import { Recoverer } from '../../src/client/admin/recover.js'
 import { backup, restore } from '../../src/features/backup/index.js'
 import { TargetSearch } from '../../src/features/pipelines/node/target-search.js'
-import { eventually } from '../cluster/eventually.js'
+import { eventually, failureOf } from '../cluster/eventually.js'
 import { mountStore } from '../cluster/memory-directory.js'
 import { runCommand } from '../cluster/run-command.js'
 import { VirtualCluster } from '../cluster/virtual-cluster.js'
@@ -68,7 +72,10 @@ describe('an erasure among streams that were purged', () => {
   }
 
   async function pipeToInvoices (): Promise<Stream> {
-    const invoices = await client.createStream('invoices', RECORDS)
+    return await pipeTo(await client.createStream('invoices', RECORDS))
+  }
+
+  async function pipeTo (invoices: Stream): Promise<Stream> {
     const stop = new AbortController()
     const piping = orders.pipe(invoices, { name: 'copy', signal: stop.signal })
     await cluster.sleep(10_000)
@@ -122,29 +129,78 @@ describe('an erasure among streams that were purged', () => {
     await expectAsksToSearch(invoices)
   })
 
-  it('asks about the results of a partition that a restore has lost', async () => {
-    await appendToNewPartition()
-    const invoices = await pipeToInvoices()
-    await setBackToFirstRun()
-    await orders.eraseKey('ada', ADA)
-
-    await expectAsksToSearch(invoices)
+  it('has a statement for all partitions of a purged stream', async () => {
+    await createWide()
+    await purge('wide')
+    await eraseById('ada')
+    await afterLastRun()
+    const cwd = await mkdtemp(join(tmpdir(), 'catenary-statement-'))
+    const statementOf = async (id: string) =>
+      await runCommand(cluster, ['stream', 'erasures', id, '--statement', 'ada.json'], { cwd })
+    try {
+      expect((await statementOf(orders.parts.all[1]!.id)).stderr).to.contain('other partitions have such erasures too')
+      expect((await statementOf(orders.id)).code).to.equal(0)
+    } finally {
+      await rm(cwd, { recursive: true })
+    }
   })
 
-  it("can't be undone by a restore that brings a lost partition back", async () => {
+  it("can't lose a partition, because a restore without it is refused", async () => {
     await appendToNewPartition()
     const { run } = await backup(client, BACKUP)
-    await setBackToFirstRun()
-    await orders.eraseKey('ada', ADA)
-    const alone = await restore(client, BACKUP, { run, streams: ['orders/1'] })
     await purge('orders')
-    const whole = await restore(client, BACKUP, { run, streams: ['orders'] })
+    const refusal = async (): Promise<string | undefined> =>
+      (await restore(client, BACKUP, { run: 1, streams: ['orders'] })).skipped[0]?.reason
+    expect(await refusal()).to.contain("orders can't return without all partitions")
+    expect((await client.listStreams()).map(({ name }) => name)).to.deep.equal(['catalog'])
 
-    expect(alone.skipped[0]!.reason).to.contain('orders/1 can only return together with its first partition')
-    expect(whole.skipped[0]!.reason).to.contain(`Run ${run} can't be restored`)
+    const undo = patch(
+      Recoverer.prototype,
+      'bringBack',
+      bringBack =>
+        async function (this: Recoverer, ...args: Parameters<Recoverer['bringBack']>) {
+          await bringBack.apply(this, args)
+          throw new Error('killed')
+        }
+    )
+    await failureOf(restore(client, BACKUP, { run, streams: ['orders'] })).finally(undo)
+    expect(await refusal()).to.contain("orders can't return without all partitions")
+
+    await restoreRun('orders', run)
+    expect((await client.openStream('orders')).partitions).to.have.length(2)
   })
 
-  it('keeps asking for the repeat that a later partition needs, which the first one then takes', async () => {
+  it('has to be repeated in each partition that returns', async () => {
+    await createWide()
+    const { run } = await backup(client, BACKUP)
+    await purge('wide')
+    await eraseById('ada')
+    await restoreRun('wide', run)
+    await runCommand(cluster, ['stream', 'erase', 'wide/0', '--record-key', 'ada', '--now', '--reference', 'ada'])
+    expect(await afterLastRun()).to.deep.equal(['your action', 1])
+
+    await eraseById('ada')
+    expect(await afterLastRun()).to.deep.equal(['done', 0])
+  })
+
+  it("isn't settled by another person's erasure after a target's kept copies were trimmed", async () => {
+    const invoices = await client.createStream('invoices', { ...RECORDS, erasable: false })
+    await orders.append({ key: 'ada', value: SECRET })
+    await pipeTo(invoices)
+    await orders.eraseKey('ada', ADA)
+    await invoices.eraseKey('nobody', ADA)
+    expect(await afterLastRun()).to.deep.equal(['kept', 1])
+    await invoices.trim({ before: 'end' })
+    await orders.eraseKey('carl', { delayMs: 0, reference: 'carl' })
+    await cluster.sleep(30_000)
+    await backup(client, BACKUP)
+
+    expect(await outcome()).to.deep.equal(['your action', 1])
+    await invoices.eraseKey('ada', ADA)
+    expect(await afterLastRun()).to.deep.equal(['done', 0])
+  })
+
+  it('keeps asking for the repeat that a later partition needs', async () => {
     await createWide()
     await orders.append({ key: 'ada', value: 'first' }, { partition: 0 })
     const { run } = await backup(client, BACKUP)

@@ -49,7 +49,7 @@ describe('a stream that has permanently lost its majority', () => {
   let host: Awaited<ReturnType<typeof createClientHost>>
   const written = new Map<string, Written>()
   let parcels: Stream
-  let lostPartitions: number[]
+  let purgedPartitions: number[]
   const refusals = new Map<string, Error>()
 
   /** Creates a stream with a shard on each lost node, and writes blocks of a tenth of a segment. */
@@ -129,7 +129,7 @@ describe('a stream that has permanently lost its majority', () => {
     const nodes = (await parcels.info()).partitions.map(({ segments }) =>
       cluster.indexOf(segments[0]!.shards[0]!.peerId)
     )
-    lostPartitions = [...nodes.keys()].filter(partition => LOST.includes(nodes[partition]!))
+    purgedPartitions = [...nodes.keys()].filter(partition => LOST.includes(nodes[partition]!))
 
     const { name } = written.get('refused')!.stream
     refusals.set('healthy', await failureOf(operator.recoverStream(name, { acceptLoss: true })))
@@ -311,18 +311,18 @@ describe('a stream that has permanently lost its majority', () => {
   })
 
   it('is recovered alone if it is a partition, and keeps its place in its stream', async () => {
-    expect(lostPartitions).to.not.be.empty
-    const intact = [...parcels.partitions.keys()].find(partition => !lostPartitions.includes(partition))!
+    expect(purgedPartitions).to.not.be.empty
+    const intact = [...parcels.partitions.keys()].find(partition => !purgedPartitions.includes(partition))!
     expect(await failureOf(operator.recoverStream(`parcels/${intact}`, { acceptLoss: true })))
       .to.be.instanceOf(InvalidArgumentError)
-    for (const partition of lostPartitions) {
+    for (const partition of purgedPartitions) {
       await operator.recoverStream(`parcels/${partition}`, { acceptLoss: true })
     }
     const whole = await operator.openStream('parcels')
     await Promise.all(whole.partitions.map(async (_, partition) => whole.append('after', { partition })))
 
     expect(whole.partitions.map(({ id }) => id)).to.deep.equal(parcels.partitions.map(({ id }) => id))
-    expect(await collect(whole.stream())).to.have.length(20 - lostPartitions.length)
+    expect(await collect(whole.stream())).to.have.length(20 - purgedPartitions.length)
   })
 
   it('erases blocks from before the recovery', async () => {

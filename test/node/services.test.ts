@@ -319,7 +319,7 @@ describe('the group service', () => {
         byName: new Map(),
         purged: new Set(),
         laterPartitions: new Map(),
-        lostPartitions: new Map()
+        purgedPartitions: new Map()
       },
       kafkaGroupConfigs: new Map(),
       whyGone: () => undefined,

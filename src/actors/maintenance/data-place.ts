@@ -38,6 +38,8 @@ export interface PlaceEntry extends Pick<StatedPlace, 'kind' | 'state'> {
   readonly request?: Height
   /** true if an erasure in `about` settles the entry for each erasure with the same reference @default false */
   readonly isSettledByErasure?: boolean
+  /** that erasure must have searched this very partition after a trim to this height @default any counts */
+  readonly trimmedTo?: Height
 }
 
 /** In the `detail` of an entry, this is replaced by the name of the whole stream that has the data. */

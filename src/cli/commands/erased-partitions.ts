@@ -31,21 +31,18 @@ export async function openErased (client: Client, nameOrId: string, signal: Abor
     if (!(err instanceof StreamNotFoundError || err instanceof StreamRemovedError)) {
       throw err
     }
+    const erasuresOf = (stream: StreamId): ErasureReports => new ErasureReports({ ...client.context, stream })
     const ids = (await client.listRemoved({ signal }))
       .filter(({ name, stream }) => name === nameOrId || stream === nameOrId)
       .flatMap(({ stream, laterPartitions = [] }) => [stream, ...laterPartitions])
     // A purged stream has no name, but backups may still have it.
     if (ids.length === 0 && err instanceof StreamRemovedError && isHashId(nameOrId)) {
-      ids.push(nameOrId)
+      ids.push(nameOrId, ...await erasuresOf(nameOrId).purgedPartitions(signal))
     }
     if (ids.length === 0) {
       throw err
     }
-    const partitions = ids.map(id => ({
-      id,
-      name: nameOrId,
-      erasures: new ErasureReports({ ...client.context, stream: id })
-    }))
+    const partitions = ids.map(id => ({ id, name: nameOrId, erasures: erasuresOf(id) }))
 
     return { stream: undefined, partitions }
   }

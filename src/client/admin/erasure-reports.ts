@@ -101,6 +101,18 @@ export class ErasureReports {
     return (await this.#page(0, signal, { whileRemoved: true })).length > 0
   }
 
+  /** Returns the ids of the later partitions, if this is the first one of a purged stream. @internal */
+  async purgedPartitions (signal: AbortSignal): Promise<readonly StreamId[]> {
+    const { connector, stream } = this.#context
+
+    return await askAnyNode(
+      this.#context,
+      'list the partitions',
+      signal,
+      async (peer, signal) => await connector.purgedPartitions(peer, { stream }, signal)
+    )
+  }
+
   /** Asks every node for its signed statement, and returns the report that these make together. */
   async report (options: ReportOptions = {}): Promise<ErasureReport> {
     return (await this.#survey(REPORT_OPTIONS.of(options))).report

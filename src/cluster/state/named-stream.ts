@@ -57,6 +57,6 @@ export interface Streams {
   aging?: AgingIds | undefined
   /** the ids of partition 1 and later ones, by the id of partition 0; derived from their geneses */
   readonly laterPartitions: Map<StreamId, StreamId[]>
-  /** the purged later partitions by the id of partition 0, whose erasures cover them. It may have returned alone */
-  readonly lostPartitions: Map<StreamId, readonly StreamId[]>
+  /** the same for purged partitions. A stream only continues once all of them have returned */
+  readonly purgedPartitions: Map<StreamId, readonly StreamId[]>
 }

@@ -26,6 +26,17 @@ export function namedPartitionsOf ({ laterPartitions }: Streams, { stream, genes
   return [first, ...laterPartitions.get(first) ?? []]
 }
 
+/** Returns the ids of all partitions of the stream that a purged partition has belonged to, the first one first. */
+export function purgedPartitionsOf ({ purgedPartitions }: Streams, stream: StreamId): StreamId[] {
+  for (const [first, later] of purgedPartitions) {
+    if (first === stream || later.includes(stream)) {
+      return [first, ...later]
+    }
+  }
+
+  return [stream]
+}
+
 /**
  * Returns the number of partitions that applies to a stream, or to the one that a partition belongs to. The genesis of
  * each partition states the count that it was created for, which applies once all of them exist. Returns 0 while the

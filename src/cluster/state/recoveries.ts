@@ -20,6 +20,7 @@ import { nodeOfPeer } from './cells.js'
 import type { CertifiedSeal, Height, Recovery, StreamId } from '../../chain/index.js'
 import type { ListedRecovery, StreamRecovered } from '../../chain/pb/catalog.pb.js'
 import type { ApplyContext, CatalogModule } from './catalog-module.js'
+import type { Streams } from './streams.js'
 
 /** A recovery with its seal, whose signature the catalog can't verify: that takes the segment's descriptor. */
 export interface SealedRecovery {
@@ -83,10 +84,10 @@ export const recoveries: CatalogModule<Recoveries> = {
         return overtaken(partOf(streams).byId.get(streamId)?.name ?? streamId)
       }
 
-      return () => {
+      return checkAllReturned(partOf(streams), streamId) ?? (() => {
         partOf(restores).delete(streamId)
         addReturn(partOf(returns), streamId, height)
-      }
+      })
     }
   },
 
@@ -157,7 +158,22 @@ function checked (part: Recoveries, recovered: StreamRecovered, context: ApplyCo
     )
   }
 
-  return sealed
+  return checkAllReturned(context.part(streams), stream) ?? sealed
+}
+
+/** No erasure in a stream would reach the partitions that it has left behind, nor their copies in other streams. */
+function checkAllReturned ({ byId, purgedPartitions }: Streams, stream: StreamId): InvalidArgumentError | undefined {
+  const named = byId.get(stream)
+  const first = named && byId.get(named.genesis.partitionOf ?? stream)
+
+  return first != null && purgedPartitions.has(first.stream)
+    ? new InvalidArgumentError(describeLackingPartitions(first.name))
+    : undefined
+}
+
+/** Says why a purged stream can't return to a run from before it has got its last partitions. */
+export function describeLackingPartitions (name: string): string {
+  return `${name} can't return without all partitions that it had when it was purged. Choose a run that has them, or copy the records to a new stream with catenary read STREAM --archive BACKUP`
 }
 
 /** Returns the error of a restore whose run is no longer the one that a stream waits for. */

@@ -40,16 +40,14 @@ export class Requests implements DataPlace {
     this.#merged = merged
   }
 
-  entries ([root, ...others]: readonly StreamId[]): PlaceEntry[] {
-    const { catalog } = this.#options
-    const own = [root!, ...catalog.allStreams.lostPartitions.get(root!) ?? []]
+  entries ([root, ...targets]: readonly StreamId[]): PlaceEntry[] {
     // No person can search a purged target. The nodes record that as a search which has seen nothing.
-    const targets = others.filter(target => catalog.byStream(target) != null)
+    const searchable = targets.filter(target => this.#options.catalog.byStream(target) != null)
 
     return [
-      ...own.flatMap(stream => this.#pending(stream)),
-      ...own.flatMap(stream => this.#toRepeat(stream, `Repeat the erasure ${SAME_REFERENCE}`)),
-      ...targets.flatMap(target => this.#toRepeat(target, ERASE_THERE))
+      ...this.#pending(root!),
+      ...this.#toRepeat(root!, `Repeat the erasure ${SAME_REFERENCE}`),
+      ...searchable.flatMap(target => this.#toRepeat(target, ERASE_THERE))
     ]
   }
 
@@ -59,7 +57,6 @@ export class Requests implements DataPlace {
     ): PlaceEntry => (
       {
         kind: 'request',
-        stream,
         name: `the request ${request}`,
         state: 'waiting',
         detail: 'it can be canceled',
@@ -70,15 +67,12 @@ export class Requests implements DataPlace {
   }
 
   #toRepeat (stream: StreamId, remedy: string): PlaceEntry[] {
-    return [...this.#newestSearches(stream).values()].flatMap(search => this.#unsearched(search, remedy))
-  }
-
-  /** Returns a stream's newest search with each reference, which replaces the earlier ones. */
-  #newestSearches (stream: StreamId): Map<string, CoveredRequest> {
     const recent = this.#options.catalog.erasuresOf(stream)
       .filter(({ canceled, searchedFrom }) => canceled == null && searchedFrom != null)
+    // A later search with the same reference replaces an earlier one.
+    const newest = new Map([...this.#merged.doubtfulSearches(stream), ...recent].map(one => [referenceOf(one), one]))
 
-    return new Map([...this.#merged.doubtfulSearches(stream), ...recent].map(one => [referenceOf(one), one]))
+    return [...newest.values()].flatMap(search => this.#unsearched(search, remedy))
   }
 
   /** Returns an entry if the stream has records that the erasure's search couldn't see, or has had them since. */
@@ -91,20 +85,11 @@ export class Requests implements DataPlace {
       const detail = "it is removed, and can't be searched. It can be undeleted"
       return [{ ...place, state: 'waiting', detail, until: missed.purgeAt }]
     }
-    if (missed == null && (!hasMissedRecords(partOf(catalog.state, returns), search) || this.#isRepeatedFor(search))) {
+    if (missed == null && !hasMissedRecords(partOf(catalog.state, returns), search)) {
       return []
     }
 
     return [{ ...place, state: 'action', detail: `records have returned that the search couldn't see. ${remedy}` }]
-  }
-
-  /** Returns true if a search's partition is lost, and the first partition has had the repeat in its place. */
-  #isRepeatedFor (search: CoveredRequest): boolean {
-    const { allStreams, state } = this.#options.catalog
-    const [first] = [...allStreams.lostPartitions].find(([, lost]) => lost.includes(search.stream)) ?? []
-    const repeat = first == null ? undefined : this.#newestSearches(first).get(referenceOf(search))
-
-    return (repeat?.height ?? -1) > partOf(state, returns).get(search.stream)!.at(-1)!.last
   }
 }
 
@@ -156,12 +141,10 @@ export class Targets implements DataPlace {
     }
     const place = { kind: 'stream', about } as const
     const action = { ...place, state: 'action', isSettledByErasure: true } as const
-    // Only a search after the trim makes the target's trimmed files and the backups' older runs count.
-    const isSettledByErasure = catalog.unsearchedBelow(about) >= keptEnd ||
-      catalog.erasuresOf(about).some(one => isPending(one) && (one.searchedFrom ?? 0) >= keptEnd)
     const trimmed = `trimmed files and backups may still have its copies. Run ${ERASE_COMMAND}`
+    // Only a search after the trim makes the target's trimmed files and the backups' older runs count.
     const ofKept: PlaceEntry = startHeightOf(head.descriptor) >= keptEnd
-      ? { ...action, isSettledByErasure, detail: trimmed }
+      ? { ...action, trimmedTo: keptEnd, detail: trimmed }
       : { ...place, state: 'kept', detail: "its copies aren't erasable, and stay until a trim" }
 
     return [

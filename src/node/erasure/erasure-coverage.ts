@@ -3,12 +3,9 @@
  * are in progress. An entry may be about a stream with copies, whose erasures became due later than the originals.
  */
 import { groupBy } from '../../base/group-by.js'
-import { partOf } from '../../cluster/state/catalog-state.js'
 import { isPending } from '../../cluster/state/erasures.js'
-import { searches } from '../../cluster/state/searches.js'
 import { stepsSince } from '../../cluster/state/steps.js'
 import { isMerged } from '../../protocols/admin/merged-erasure.js'
-import { NOTHING_SEARCHED } from '../../protocols/admin/nothing-searched.js'
 import { isSearch, referenceOf, searchableAfter } from './merged-requests.js'
 import type { PlaceEntry } from '../../actors/maintenance/data-place.js'
 import type { Height, StreamId } from '../../chain/index.js'
@@ -40,15 +37,13 @@ export function reportedErasures (catalog: CatalogActor, stream: StreamId, refer
 }
 
 export class ErasureCoverage {
-  /** the partition, those that its stream has lost, and then those that have copies of them, the nearest first */
+  /** the partition, and then those that have copies of it, the nearest first */
   readonly streams: readonly StreamId[]
   /** the partition's erasures that the report is about, without canceled ones */
   readonly erasures: readonly Erasure[]
   readonly #catalog: CatalogActor
   readonly #merged: MergedRequests
   readonly #root: StreamId
-  readonly #reference: string | undefined
-  readonly #lost: ReadonlySet<StreamId>
   readonly #covered: ReadonlySet<StreamId>
   readonly #requests = new Map<StreamId, readonly Erasure[]>()
   readonly #followUps: FollowUp[] = []
@@ -58,9 +53,7 @@ export class ErasureCoverage {
     this.#catalog = catalog
     this.#merged = merged
     this.#root = root
-    this.#reference = reference
-    this.#lost = new Set(catalog.allStreams.lostPartitions.get(root))
-    this.#covered = new Set([root, ...this.#lost, ...catalog.copyGraph().after([root, ...this.#lost])])
+    this.#covered = new Set([root, ...catalog.copyGraph().after([root])])
     this.streams = [...this.#covered]
     this.erasures = reportedErasures(catalog, root, reference)
   }
@@ -70,21 +63,8 @@ export class ErasureCoverage {
     // These come first, because the other entries also concern the erasures that settle them.
     const unsettled = entries.filter(entry => entry.isSettledByErasure === true).flatMap(entry => this.#settle(entry))
     const others = entries.filter(entry => entry.isSettledByErasure !== true).map(entry => this.#cover(entry))
-    const ofLost = [...this.#lost].flatMap(lost => this.#selectFor(lost, entries))
 
-    return [...others, ...unsettled, ...ofLost].filter(({ erasures }) => erasures.length > 0)
-  }
-
-  /** Returns what is left of a lost partition's own erasures, for those of the root that have the same references. */
-  #selectFor (lost: StreamId, entries: readonly PlaceEntry[]): CoveredEntry[] {
-    const own = new ErasureCoverage(this.#catalog, this.#merged, lost, this.#reference)
-    const left = own.erasures.length === 0 ? [] : own.select(entries).filter(({ entry }) => entry.state !== 'done')
-
-    return left.map(({ entry, erasures }) => {
-      const references = new Set(erasures.map(({ reference }) => reference))
-      const alike = this.erasures.filter(({ reference }) => references.has(reference))
-      return { entry, erasures: alike.length > 0 ? alike : this.erasures, since: 0, isSelective: true }
-    })
+    return [...others, ...unsettled].filter(({ erasures }) => erasures.length > 0)
   }
 
   #cover (entry: PlaceEntry): CoveredEntry {
@@ -121,7 +101,8 @@ export class ErasureCoverage {
   #settle (entry: PlaceEntry): CoveredEntry[] {
     const covered = this.#cover(entry)
     const named = covered.erasures.length === 0 ? [] : this.#catalog.partitionsOf(entry.about!)
-    const partitions = named.map(({ stream }) => stream)
+    const { about, trimmedTo } = entry
+    const partitions = named.map(({ stream }) => stream).filter(stream => trimmedTo == null || stream === about)
     const originals = covered.erasures.flatMap(one => isMerged(one) ? this.#unmerged(one, covered, partitions) : one)
     const byReference = partitions.map(stream => groupBy(this.#requestsOf(stream), ({ reference }) => reference))
     const after = this.#searchableAfter(entry.stream!, originals)
@@ -130,7 +111,7 @@ export class ErasureCoverage {
     for (const original of originals) {
       const alike = byReference.flatMap(ofPartition => ofPartition.get(referenceOf(original)) ?? [])
       const requests = alike.filter(({ height }) => height !== original.height)
-      if (!alike.some(request => isSearch(request) && request.height > after(original))) {
+      if (!alike.some(request => isSearch(request, trimmedTo) && request.height > after(original))) {
         unsettled.push(original)
       }
       for (const request of requests) {
@@ -182,7 +163,7 @@ export class ErasureCoverage {
       this.#followUps.push({ request, original: merged })
     }
 
-    return this.#merged.unanswered(this.#root, partitions, this.#isInCycle(this.#root))
+    return this.#merged.unanswered(this.#root, partitions, this.#isInCycle(this.#root), entry.trimmedTo)
       .filter(({ due }) => due! >= since && due! < (entry.below ?? Infinity))
   }
 
@@ -219,32 +200,18 @@ export class ErasureCoverage {
     const graph = this.#catalog.copyGraph()
     const sinces = new Map([[stream, since]])
     const changed = [stream]
-    const lower = (source: StreamId, height: Height): void => {
-      if (this.#covered.has(source) && height < (sinces.get(source) ?? Infinity)) {
-        sinces.set(source, height)
-        changed.push(source)
-      }
-    }
     for (const target of changed) {
-      const inTarget = sinces.get(target)!
-      const passes = stepsSince(graph.target(target)?.passes ?? [], inTarget)
+      const passes = stepsSince(graph.target(target)?.passes ?? [], sinces.get(target)!)
       const inSources = Math.min(...passes.map(({ value }) => value))
-      for (const { source } of graph.to(target)) {
-        lower(source, inSources)
-      }
-      if (this.#lost.has(target)) {
-        lower(this.#root, Math.max(inTarget, this.#unsearchableSince(target)))
+      for (const { source } of graph.to(target).filter(({ source }) => this.#covered.has(source))) {
+        if (inSources < (sinces.get(source) ?? Infinity)) {
+          sinces.set(source, inSources)
+          changed.push(source)
+        }
       }
     }
 
     return sinces
-  }
-
-  /** Returns the height in the catalog from which the root's searches count for a lost partition. */
-  #unsearchableSince (lost: StreamId): Height {
-    const steps = partOf(this.#catalog.state, searches).get(lost) ?? []
-
-    return steps.find(({ value }) => value === NOTHING_SEARCHED)?.first ?? Infinity
   }
 
   #requestsOf (stream: StreamId): readonly Erasure[] {

@@ -4,6 +4,7 @@ import { formatCount } from '../../base/format-count.js'
 import { groupBy } from '../../base/group-by.js'
 import { digestOfErasures, groupOfStream, groupStreamName, kindOf, wholeNameOf } from '../../chain/index.js'
 import { LEFT_MAX } from '../../chain/pb/options.pb.js'
+import { purgedPartitionsOf } from '../../cluster/state/partitions.js'
 import { AwaitedStreams, Backups, FormerNodes, Requests, Targets } from './catalog-places.js'
 import { ErasureCoverage, reportedErasures } from './erasure-coverage.js'
 import { MergedRequests } from './merged-requests.js'
@@ -69,7 +70,7 @@ export class ErasureReporter {
 
     return {
       stream,
-      name: this.#wholeNameOf(stream),
+      name: catalog.isPurged(stream) ? purgedPartitionsOf(catalog.allStreams, stream)[0]! : this.#wholeNameOf(stream),
       reference,
       asOf,
       places: limited(places),
@@ -91,9 +92,12 @@ export class ErasureReporter {
   }
 
   #otherErasedPartitions (stream: StreamId, reference: string | undefined): number {
-    const others = this.#options.catalog.partitionsOf(stream).filter(other => other.stream !== stream)
+    const { catalog } = this.#options
+    const all = catalog.isPurged(stream)
+      ? purgedPartitionsOf(catalog.allStreams, stream)
+      : catalog.partitionsOf(stream).map(named => named.stream)
 
-    return others.filter(other => reportedErasures(this.#options.catalog, other.stream, reference).length > 0).length
+    return all.filter(other => other !== stream && reportedErasures(catalog, other, reference).length > 0).length
   }
 
   /** @param some - the due erasures to cover @default all, whose hash the catalog's state has */

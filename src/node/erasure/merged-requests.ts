@@ -27,9 +27,13 @@ export function referenceOf ({ height, reference }: CoveredRequest): string {
   return reference === '' ? `erasure-${height}` : reference
 }
 
-/** Only a search covers the records that its stream has lost. A list of heights leaves them in files and backups. */
-export function isSearch ({ searchedFrom }: CoveredRequest): boolean {
-  return searchedFrom != null
+/**
+ * Only a search covers the records that its stream has lost. A list of heights leaves them in files and backups.
+ *
+ * @param trimmedTo - only accepts a search that has followed a trim to this height
+ */
+export function isSearch ({ searchedFrom }: CoveredRequest, trimmedTo: Height = 0): boolean {
+  return searchedFrom != null && searchedFrom >= trimmedTo
 }
 
 /**
@@ -64,12 +68,19 @@ export class MergedRequests {
   }
 
   /** Returns a stream's merged requests that no merged request in these partitions of a target answers. */
-  unanswered (stream: StreamId, partitions: readonly StreamId[], isInCycle: boolean): readonly CoveredRequest[] {
+  unanswered (
+    stream: StreamId,
+    partitions: readonly StreamId[],
+    isInCycle: boolean,
+    trimmedTo?: Height
+  ): readonly CoveredRequest[] {
     const counts = [stream, ...partitions].map(one => this.#countOf(one))
+    const name = `${stream} ${partitions[0]} ${trimmedTo == null}`
 
-    return this.#recall(`${stream} ${partitions[0]}`, `${counts.join()} ${isInCycle}`, () => {
+    return this.#recall(name, `${counts.join()} ${isInCycle} ${trimmedTo}`, () => {
       const newest = new Map<string, CoveredRequest>()
-      for (const request of partitions.flatMap(partition => this.#read(partition)).filter(isSearch)) {
+      const requests = partitions.flatMap(partition => this.#read(partition))
+      for (const request of requests.filter(one => isSearch(one, trimmedTo))) {
         if (request.height > (newest.get(request.reference)?.height ?? -1)) {
           newest.set(request.reference, request)
         }
@@ -94,7 +105,7 @@ export class MergedRequests {
     }
 
     return this.#recall(stream, `${this.#countOf(stream)} ${returnedAt}`, () => {
-      const searches = this.#read(stream).filter(isSearch)
+      const searches = this.#read(stream).filter(one => isSearch(one))
       return [...new Map(searches.map(search => [referenceOf(search), search])).values()]
         .filter(search => search.searchedFrom === NOTHING_SEARCHED || hasMissedRecords(returned, search))
     })

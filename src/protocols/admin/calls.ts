@@ -68,6 +68,12 @@ export const ADMIN = defineCalls('/catenary/admin/1', {
     charge: 'budget',
     need: ({ stream }) => ({ right: 'audit', stream })
   },
+  purgedPartitions: {
+    right: 'audit',
+    does: 'report',
+    charge: 'budget',
+    need: ({ stream }) => ({ right: 'audit', stream })
+  },
   mayEraseUntil: {
     right: 'audit',
     does: 'report',

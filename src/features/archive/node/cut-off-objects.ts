@@ -57,7 +57,7 @@ export class CutOffObjects {
    */
   async objectsOf (stream: StreamId, signal: AbortSignal): Promise<ListedObject[]> {
     if (this.isLost(stream)) {
-      return await this.#listAll((await this.#lostPartitions(signal)).get(stream) ?? [], signal)
+      return await this.#listAll((await this.#purgedPartitions(signal)).get(stream) ?? [], signal)
     }
     const sealed = sealedBelow(this.#runtime, stream)
     const { objects } = await listStream(this.#store, stream, { versions: true, signal })
@@ -72,7 +72,7 @@ export class CutOffObjects {
       return found
     }
 
-    return [...found, ...await this.#listAll((await this.#lostPartitions(signal)).get(stream) ?? [], signal)]
+    return [...found, ...await this.#listAll((await this.#purgedPartitions(signal)).get(stream) ?? [], signal)]
   }
 
   /** Returns true if the catalog has never known a stream, because it was created after the restored backup. */
@@ -88,7 +88,7 @@ export class CutOffObjects {
    */
   async ofLostStreams (signal: AbortSignal): Promise<Map<StreamId, ListedObject[]>> {
     const found = new Map<StreamId, ListedObject[]>()
-    for (const [stream, partitions] of await this.#lostPartitions(signal)) {
+    for (const [stream, partitions] of await this.#purgedPartitions(signal)) {
       if (this.isLost(stream)) {
         found.set(stream, await this.#listAll(partitions, signal))
       }
@@ -102,7 +102,7 @@ export class CutOffObjects {
 
   /** Returns the part of the result of `ofLostStreams` that is about a purged stream and its lost partitions. */
   async ofPurgedStream (stream: StreamId, signal: AbortSignal): Promise<Map<StreamId, ListedObject[]>> {
-    const lost = [...(await this.#lostPartitions(signal)).keys()].filter(one => this.#unnamed!.get(one) === stream)
+    const lost = [...(await this.#purgedPartitions(signal)).keys()].filter(one => this.#unnamed!.get(one) === stream)
     const found = new Map<StreamId, ListedObject[]>()
     for (const partition of [stream, ...lost].filter(one => this.#stored.has(one))) {
       found.set(partition, await this.#listAll([partition], signal))
@@ -163,7 +163,7 @@ export class CutOffObjects {
   }
 
   /** Returns the partitions that a restore has lost, by the id of their whole stream. */
-  async #lostPartitions (signal: AbortSignal): Promise<Map<StreamId, StreamId[]>> {
+  async #purgedPartitions (signal: AbortSignal): Promise<Map<StreamId, StreamId[]>> {
     this.#unnamed ??= await this.#findUnnamed(signal)
     const unnamed = this.#unnamed
     // A lost partition of a purged stream counts as a stream of its own, so that an operator can discard it.

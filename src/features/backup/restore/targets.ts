@@ -5,6 +5,7 @@
 import { parentOf, wholeNameOf } from '../../../chain/index.js'
 import { partOf } from '../../../cluster/state/catalog-state.js'
 import { members } from '../../../cluster/state/members.js'
+import { describeLackingPartitions } from '../../../cluster/state/recoveries.js'
 import { restores } from '../../../cluster/state/restores.js'
 import { streams } from '../../../cluster/state/streams.js'
 import { inParallel } from '../../../base/in-parallel.js'
@@ -99,17 +100,26 @@ export class TargetFinder {
 
   /** Chooses the run of a purged stream: by default the newest one that has all its parts, and isn't cut off. */
   async #purgedFamilyOf (newest: Found): Promise<Target[] | string> {
-    const { name, id } = newest.backedUp
+    const { id } = newest.backedUp
     if (this.#isRunGiven) {
-      return whyCutOff(newest, this.#state) ?? await this.#purgedParts(name, this.#runs)
+      return whyCutOff(newest, this.#state) ?? await this.#withAllPartitions(newest, this.#runs)
     }
     for await (const found of this.#runs.with(id)) {
       if (lackedOf(found).length === 0 && whyCutOff(found, this.#state) == null) {
-        return await this.#purgedParts(name, this.#runs.choose(found.manifest))
+        return await this.#withAllPartitions(newest, this.#runs.choose(found.manifest))
       }
     }
 
     return whyCutOff(newest, this.#state) ?? describeIncomplete(newest.manifest.run, lackedOf(newest))
+  }
+
+  /** Returns what is purged of a stream in the chosen run, or why that isn't enough for a restore. */
+  async #withAllPartitions ({ backedUp: { name, id } }: Found, runs: Runs): Promise<Target[] | string> {
+    const parts = await this.#purgedParts(name, runs)
+    const returning = new Set(parts.map(({ stream }) => stream))
+    const later = partOf(this.#state, streams).purgedPartitions.get(id) ?? []
+
+    return later.every(stream => returning.has(stream)) ? parts : describeLackingPartitions(name)
   }
 
   async #targetsOf (listed: readonly NamedStream[]): Promise<Target[]> {
@@ -143,7 +153,7 @@ export class TargetFinder {
    */
   async #purgedParts (name: string, runs: Runs): Promise<Target[]> {
     const { byName, byId } = partOf(this.#state, streams)
-    const { manifest } = await runs.named(name)
+    const manifest = runs.chosen.missing?.includes(name) === true ? runs.chosen : (await runs.named(name)).manifest
     const lacked = await inParallel(manifest.missing ?? [], 1, async name => await runs.choose(manifest).newest(name))
     const all = [...manifest.streams, ...lacked.flatMap(found => found?.backedUp ?? [])]
     const settings = new Map(all.map(({ name, settings }) => [name, settings]))

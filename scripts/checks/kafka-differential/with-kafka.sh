@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Starts the three Kafka brokers whose answers are recorded, runs a command, and removes the cluster. Needs Java 17 or
+# Starts the three Kafka brokers whose answers are recorded, runs a command, and removes the cluster. Needs Java 25 or
 # later, and KAFKA_LIBS, a folder with Kafka's jars and slf4j-simple. The brokers listen from PORT on; the first one
 # also uses PORT + 3 and PORT + 4.
 #

@@ -1,4 +1,4 @@
-"""Prints the last record of a topic with kafka-python, whose version 2.0.2 logs in with SaslHandshake 0."""
+"""Prints the last record of a topic with kafka-python, whose version 2.0.6 logs in with SaslHandshake 0."""
 import sys
 
 from kafka import KafkaConsumer, TopicPartition

@@ -14,16 +14,6 @@ const BLOCK_HEADER_BYTES = 112
 const FRAME_HEADER_BYTES = 128
 const QUORUM = 2
 
-// libp2p 3 requires this, and Node 20 lacks it
-Promise.withResolvers ??= function () {
-  let resolve, reject
-  const promise = new Promise((...settlers) => {
-    ;[resolve, reject] = settlers
-  })
-
-  return { promise, resolve, reject }
-}
-
 const [peer] = process.env.CATENARY_PEERS.split(',')
 const libp2p = await createLibp2p({ transports: [tcp()], connectionEncrypters: [noise()], streamMuxers: [yamux()] })
 try {

@@ -16,7 +16,7 @@ export class DamagingProxy {
       const server = connect(target, '127.0.0.1')
       this.#sockets.push(client.on('error', () => {}), server.on('error', () => {}))
       server.on('data', bytes => this.#state === 'silent' || client.write(bytes))
-      client.on('data', bytes => {
+      client.on('data', (bytes: Buffer) => {
         if (this.#state === 'forwarding') {
           server.write(bytes)
         } else if (this.#state === 'damaging') {

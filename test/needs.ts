@@ -33,6 +33,7 @@ const TOOLS = {
 
 /** Tools that only a check of their own provides. */
 const TOOLS_OF_CHECKS = {
+  'the binary of mmap-io': 'CXXFLAGS=-std=c++20 npm ci',
   'sigsum-witness': 'npm run check -- verifiers',
   'spicy-litetlog': 'npm run check -- verifiers'
 }
@@ -70,7 +71,6 @@ type Need =
   | keyof typeof CHECKS
   | 'direct writes to files'
   | 'network namespaces'
-  | 'the binary of mmap-io'
   | 'transparent huge pages'
 
 /** Skips the current test unless this machine has the feature. In a `before` hook, it skips the whole suite. */

@@ -42,7 +42,7 @@ jobs:
     timeout-minutes: 60
     # The table names Debian's packages, and some tests create network namespaces.
     container:
-      image: node:20.19-bookworm
+      image: node:26-trixie
       options: --privileged --init
     strategy:
       fail-fast: false
@@ -54,19 +54,15 @@ jobs:
       - run: git config --global --add safe.directory "$PWD"
       - run: .ci/run ${{ matrix.name }}
 
-  versions:
-    name: Linux, Node.js ${{ matrix.node }}
+  readme:
+    name: The README's commands
     runs-on: ubuntu-latest
     timeout-minutes: 60
-    strategy:
-      fail-fast: false
-      matrix:
-        node: ['20.19', '22', '24', '26']
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-node@v4
         with:
-          node-version: ${{ matrix.node }}
+          node-version: '26'
           cache: npm
       - run: npm ci
       - run: npm run testnet -- --demo
@@ -81,7 +77,7 @@ jobs:
       - uses: actions/checkout@v4
       - uses: actions/setup-node@v4
         with:
-          node-version: '24'
+          node-version: '26'
           cache: npm
       - uses: mlugg/setup-zig@v2
         with:
@@ -110,7 +106,7 @@ jobs:
       - uses: actions/checkout@v4
       - uses: actions/setup-node@v4
         with:
-          node-version: '24'
+          node-version: '26'
           cache: npm
       - run: npm ci
       - run: npm run testnet -- --demo

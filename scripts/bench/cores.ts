@@ -14,13 +14,11 @@
  *
  * `all` and `slow` are left out if the slow cores wouldn't fit into the real ones.
  */
-import '../../src/base/polyfill.js'
 import { rmSync } from 'node:fs'
 import { mkdtemp } from 'node:fs/promises'
 import { availableParallelism, tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
-import { groupBy } from '../../src/base/group-by.js'
 import { numberOption } from '../../src/cli/syntax/arguments.js'
 import { CellMachine } from '../../test/cluster/cell-machine.js'
 import { scriptArguments } from '../script-arguments.js'
@@ -166,9 +164,9 @@ async function averageMiB (pids: readonly number[]): Promise<number> {
 }
 
 function printMedians (): void {
-  for (const [row, ofRow] of groupBy(results, result => result.row)) {
+  for (const [row, ofRow] of Map.groupBy(results, result => result.row)) {
     let firstRate: number | undefined
-    for (const [cells, runs] of groupBy(ofRow, result => result.cells)) {
+    for (const [cells, runs] of Map.groupBy(ofRow, result => result.cells)) {
       const names = Object.keys(runs[0]!.figures)
       const medians = Object.fromEntries(names.map(name => [name, median(runs.map(({ figures }) => figures[name]!))]))
       const rate = medians['ceiling'] ?? medians['perSecond']

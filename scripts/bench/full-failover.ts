@@ -2,7 +2,6 @@
  * `npm run bench:full-failover`: kills one of three servers that have thousands of partitions, and measures how long
  * Kafka's Java producer then needs to write to all partitions. It runs against Catenary and against Kafka.
  */
-import '../../src/base/polyfill.js'
 import { resolve } from 'node:path'
 import { numberOption } from '../../src/cli/syntax/arguments.js'
 import { scriptArguments } from '../script-arguments.js'

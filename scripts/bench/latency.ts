@@ -19,7 +19,6 @@
  * `--round-trip-ms` delays all TLS connections, which includes those of the floor. NATS is then left out, because its
  * connections can't be delayed. In Kafka's rows, only the connections between the nodes are delayed.
  */
-import '../../src/base/polyfill.js'
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'

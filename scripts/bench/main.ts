@@ -2,7 +2,6 @@
  * `npm run bench`: measures over real processes, real TCP and data on disk, and compares the results with peers. It
  * also writes them to `build/benchmark-results.md`.
  */
-import '../../src/base/polyfill.js'
 import { mkdir, writeFile } from 'node:fs/promises'
 import { numberOption } from '../../src/cli/syntax/arguments.js'
 import { CASES } from './cases/index.js'

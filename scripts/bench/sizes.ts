@@ -2,7 +2,6 @@
  * `npm run bench:sizes -- --of segments|partitions`: shows how the cost of three nodes grows with what they store. At
  * each size, the nodes are started, loaded with appends and left idle, and one of them is restarted. Linux only.
  */
-import '../../src/base/polyfill.js'
 import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'

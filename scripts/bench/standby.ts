@@ -3,7 +3,6 @@
  * costs the nodes, and its promotion. Ten partitions are busy, and each other partition has one record. It needs Linux
  * and rclone, whose S3 server gets each request after a delay.
  */
-import '../../src/base/polyfill.js'
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtemp, rm } from 'node:fs/promises'

@@ -3,7 +3,6 @@
  * a consumer at a follower. Each zone has a server and a consumer group, and the first zone also has the producer. It
  * runs against Catenary and against Kafka, and needs Linux, a JDK and Maven.
  */
-import '../../src/base/polyfill.js'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { percentile } from './harness/statistics.js'

@@ -25,7 +25,7 @@ const here = `${process.platform}-${process.arch}`
 const CC = process.env.CC ?? 'cc'
 const ZIG = process.env.ZIG ?? 'zig'
 
-const COMMON = ['-std=c11', '-O3', '-Wall', '-Wextra', '-fPIC', '-fvisibility=hidden', '-U_FORTIFY_SOURCE']
+const COMMON = ['-std=c23', '-O3', '-Wall', '-Wextra', '-fPIC', '-fvisibility=hidden', '-U_FORTIFY_SOURCE']
 /** A missing symbol is noticed when the addon is loaded, not when it is first called. */
 const ELF = ['-z', 'now', '-z', 'relro', '--gc-sections', '-s']
 /** the functions of Node's OpenSSL that the addon calls */

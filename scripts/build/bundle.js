@@ -90,7 +90,7 @@ const COMMON = {
   write: false,
   bundle: true,
   platform: 'node',
-  target: 'node20.19',
+  target: 'node26',
   external: WITH_ADDONS,
   logLevel: 'warning'
 }

@@ -5,7 +5,6 @@
  *
  *   npm run freeze -- 0.5.0
  */
-import '../../src/base/polyfill.js'
 import '../../test/chai.js'
 import { execFileSync } from 'node:child_process'
 import { cp, mkdir, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises'

@@ -2,7 +2,6 @@
  * Writes `examples/verify/vectors.json`: proofs of a real cluster, and forgeries with valid checksums. Run it after the
  * format has changed: `node dist/scripts/build/proof-vectors.js`.
  */
-import '../../src/base/polyfill.js'
 import { writeFile } from 'node:fs/promises'
 import { encodeProof, toText } from '../../src/chain/index.js'
 import { signer } from '../../test/chain/examples.js'

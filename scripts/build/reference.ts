@@ -2,7 +2,6 @@
  * `npm run reference`: writes `docs/reference/commands.md` from the declarations of the commands and of the node
  * options, and the list of APIs in `docs/reference/kafka.md`.
  */
-import '../../src/base/polyfill.js'
 import { readFile, writeFile } from 'node:fs/promises'
 import { commandTree } from '../../src/cli/parse.js'
 import { describeSpec } from '../../src/cli/syntax/syntax-command.js'

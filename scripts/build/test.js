@@ -63,8 +63,6 @@ const PROCESSES = availableParallelism() + 2
 const V8 = [
   '--single-threaded-gc',
   '--always-sparkplug',
-  // later versions of V8 reject this flag
-  ...process.versions.v8.startsWith('11.') ? ['--interrupt-budget=400000'] : [],
   '--heap-growing-percent=300',
   '--initial-old-space-size=512',
   '--min-semi-space-size=32',
@@ -123,7 +121,7 @@ const env = {
   ...Object.fromEntries(['CACHE', 'CONFIG', 'DATA'].map(kind => [`XDG_${kind}_HOME`, join(folder, kind)])),
   CATENARY_TEST_SKIPS: skips,
   CATENARY_TEST_FAILURES: failuresFile,
-  // from Node.js 22 on, the many processes of the tests then compile their code only once
+  // the many processes of the tests then compile their code only once
   NODE_COMPILE_CACHE: join(folder, 'code'),
   ...args.includes('--all-tools') ? { CATENARY_TEST_ALL_TOOLS: '1' } : {}
 }

@@ -5,7 +5,6 @@
  *
  *   npm run check -- alerts
  */
-import '../../src/base/polyfill.js'
 import { execFile } from 'node:child_process'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'

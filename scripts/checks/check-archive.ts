@@ -2,7 +2,6 @@
  * `npm run check -- archive`: three nodes take ten times as much as their disks hold, while the bucket is stopped twice
  * and nodes are killed. Everything is read back natively and with kcat, and a record is proven from the bucket alone.
  */
-import '../../src/base/polyfill.js'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtemp, rm } from 'node:fs/promises'

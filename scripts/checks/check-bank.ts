@@ -8,7 +8,6 @@
  *
  *   npm run check -- bank [sums|delay] [STREAMS]
  */
-import '../../src/base/polyfill.js'
 import { execFile } from 'node:child_process'
 import { copyFile, cp, mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'

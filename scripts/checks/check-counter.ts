@@ -4,7 +4,6 @@
  *
  *   npm run check -- counter [CLIENTS] [INCREMENTS] [KILLS]
  */
-import '../../src/base/polyfill.js'
 import { countUnderFaults } from '../../test/cluster/contended-counter.js'
 import { ProcessCluster } from '../../test/cluster/process-cluster.js'
 

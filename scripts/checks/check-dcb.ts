@@ -3,7 +3,6 @@
  * adapter in `dcb/recorder.py` writes the options `where` and `ifNone`, and this server passes them to the library
  * unchanged.
  */
-import '../../src/base/polyfill.js'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtemp, rm } from 'node:fs/promises'
@@ -26,7 +25,7 @@ interface RecorderRequest {
 }
 
 // Version 10 renames the classes.
-const env = { ...process.env, PYTHONPATH: pythonPackage('eventsourcing', '9.5.6') }
+const env = { ...process.env, PYTHONPATH: pythonPackage('eventsourcing', '9.5.11') }
 const data = await mkdtemp(join(tmpdir(), 'catenary-dcb-'))
 const testnet = await startTestnet({ nodes: 3, data })
 try {

@@ -2,7 +2,6 @@
  * `npm run check -- go`: compiles all `.proto` files with protoc, and runs a client on go-libp2p against three nodes,
  * whose master is killed. Needs Go and protoc (`apt-get install protobuf-compiler libprotobuf-dev`).
  */
-import '../../src/base/polyfill.js'
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { cp, mkdtemp, readdir, rm } from 'node:fs/promises'

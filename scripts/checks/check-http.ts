@@ -6,7 +6,6 @@
  *   npm run check -- http clients        four clients behind nginx, while nodes are killed; needs Chromium and pip
  *   npm run check -- http openapi        a client that is generated from the OpenAPI description; needs pip
  */
-import '../../src/base/polyfill.js'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

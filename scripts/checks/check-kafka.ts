@@ -13,7 +13,6 @@
  *   npm run check -- kafka java [NAME...]            Java's clients, tools and frameworks; needs a JDK and Maven
  *   npm run check -- kafka clients [NAME...]         the documented configurations, with each installed client
  */
-import '../../src/base/polyfill.js'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtemp, rm } from 'node:fs/promises'

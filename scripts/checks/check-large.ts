@@ -1,5 +1,4 @@
 /** `npm run check -- large [--part story|load]`: records of 8 MiB on three nodes. The story needs a JDK and Maven. */
-import '../../src/base/polyfill.js'
 import { execFile, fork } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'

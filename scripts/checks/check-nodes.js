@@ -4,7 +4,7 @@
 //
 //   node scripts/checks/check-nodes.js            all of it
 //   node scripts/checks/check-nodes.js --quick    the lowest and the newest, without a compiler, and few tests
-//   node scripts/checks/check-nodes.js 22 24      these versions of Node alone
+//   node scripts/checks/check-nodes.js 26.4       these versions of Node alone
 import { existsSync } from 'node:fs'
 import { chmod, mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -17,8 +17,8 @@ if (process.argv.slice(2).some(argument => argument.startsWith('-') && argument 
   process.exit(2)
 }
 const chosen = process.argv.slice(2).filter(argument => !argument.startsWith('-'))
-const NODES = chosen.length > 0 ? chosen : isQuick ? ['20.19', '26'] : ['20.19', '22', '24', '26']
-const NPMS = ['10', '12']
+const NODES = chosen.length > 0 ? chosen : ['26.0', '26']
+const NPMS = ['11', '12']
 const COMPILERS = isQuick ? [false] : [false, true]
 /** what npm, a command's first line and the tests need of a system */
 const TOOLS = ['sh', 'env', 'dd']

@@ -3,7 +3,6 @@
  * appended, masters are killed and the stream is trimmed. In the end, its log must have the same bytes as that of a
  * publisher that ran all the time.
  */
-import '../../src/base/polyfill.js'
 import { spawn } from 'node:child_process'
 import { randomInt } from 'node:crypto'
 import { once } from 'node:events'

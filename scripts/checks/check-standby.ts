@@ -2,7 +2,6 @@
  * `npm run check -- standby [DRILLS]`: promotes a standby five times after all nodes were killed under load, and then
  * makes a planned switch. Each promoted cluster is the next one's source, with a new backup, as on the way back.
  */
-import '../../src/base/polyfill.js'
 import { deepStrictEqual, ok, strictEqual } from 'node:assert'
 import { randomInt } from 'node:crypto'
 import { mkdtemp, rm } from 'node:fs/promises'

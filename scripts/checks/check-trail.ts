@@ -3,7 +3,6 @@
  * conditions run while a node is replaced, the bucket is down, and a customer is erased. The stream is then searched,
  * restored from a backup and the archive, searched again, and audited from its first record.
  */
-import '../../src/base/polyfill.js'
 import { deepStrictEqual, ok, strictEqual } from 'node:assert'
 import { spawn } from 'node:child_process'
 import { createHash } from 'node:crypto'

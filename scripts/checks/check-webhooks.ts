@@ -4,11 +4,9 @@
  *
  *   npm run check -- webhooks [SENDERS] [WEBHOOKS] [KILLS]
  */
-import '../../src/base/polyfill.js'
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
 import { join } from 'node:path'
-import { groupBy } from '../../src/base/group-by.js'
 import { eventually } from '../../test/cluster/eventually.js'
 import { ProcessCluster } from '../../test/cluster/process-cluster.js'
 import { webhookOf } from './webhooks/webhook.js'
@@ -97,7 +95,7 @@ try {
   await group.create()
   const workerKills = await disturb(client, counts, 'worker', [start('worker')])
   await until('the worker is done', async () => (await group.info()).lagRecords === 0)
-  const repositories = groupBy(expected, ({ repository }) => repository)
+  const repositories = Map.groupBy(expected, ({ repository }) => repository)
   let exact = 0
   for (const [repository, { length }] of repositories) {
     const counted = await counts.table().get(repository)

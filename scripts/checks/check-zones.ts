@@ -4,7 +4,6 @@
  *
  *   npm run check -- zones
  */
-import '../../src/base/polyfill.js'
 import { setTimeout as delay } from 'node:timers/promises'
 import { eventually } from '../../test/cluster/eventually.js'
 import { expectLines, LineWriter } from '../../test/cluster/lines.js'

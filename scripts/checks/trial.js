@@ -38,7 +38,7 @@ export async function prepareTests (folder, installed) {
 
 /** Returns the arguments for Node.js that run these tests in such a folder, and print the results as JSON. */
 export function mochaArguments (...rest) {
-  const options = '--no-config --require ./dist/src/base/polyfill.js --timeout 60000 --reporter json'.split(' ')
+  const options = '--no-config --timeout 60000 --reporter json'.split(' ')
 
   return [join(root, 'node_modules/mocha/bin/mocha.js'), ...options, ...rest]
 }

@@ -9,7 +9,6 @@
 //   tools           names from the table's `tools`, each of which has Debian or conda-forge packages
 //   paths           Git's patterns for the files whose changes the job can judge
 //   seconds         how long it has taken on two cores. Only `always` and `turn` need it
-//   isOnOldestNode  true if it runs on the installed Node.js, and not on the current LTS
 import { spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 

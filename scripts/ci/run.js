@@ -2,7 +2,7 @@
 import { spawnSync } from 'node:child_process'
 import { delimiter } from 'node:path'
 import { inOrder, readTable } from './jobs.js'
-import { install, installLts } from './tools.js'
+import { install } from './tools.js'
 
 const { jobs, tools, limitSeconds } = readTable()
 const args = process.argv.slice(2)
@@ -13,8 +13,9 @@ if (unknown != null) {
   process.exit(2)
 }
 const candidates = names.length > 0 ? jobs.filter(({ name }) => names.includes(name)) : inOrder(jobs)
-/** for the installed Node.js and for the LTS, the folders that put it first on the `PATH`, once `npm ci` has run */
-const prepared = new Map()
+/** mmap-io asks for C++17, which the headers of Node.js reject. */
+const INSTALL = 'node --version && CXXFLAGS=-std=c++20 npm ci'
+let isInstalled = false
 
 if (args.includes('--list')) {
   list()
@@ -63,15 +64,12 @@ function runAll () {
   }
 }
 
-function passes ({ name, command, tools: needed = [], isOnOldestNode = false }) {
+function passes ({ name, command, tools: needed = [] }) {
   console.log(`=== ${name}: ${command}`)
   const toolFolders = install(needed.map(tool => ({ name: tool, ...tools[tool] })))
-  const isFirst = !prepared.has(isOnOldestNode)
-  if (isFirst) {
-    prepared.set(isOnOldestNode, isOnOldestNode ? [] : [installLts()])
-  }
-  const PATH = [...prepared.get(isOnOldestNode), process.env.PATH, ...toolFolders].join(delimiter)
-  const script = isFirst ? `node --version && npm ci && ${command}` : command
+  const PATH = [process.env.PATH, ...toolFolders].join(delimiter)
+  const script = isInstalled ? command : `${INSTALL} && ${command}`
+  isInstalled = true
 
   return spawnSync('bash', ['-c', script], { stdio: 'inherit', env: { ...process.env, PATH } }).status === 0
 }

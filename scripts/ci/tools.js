@@ -4,7 +4,6 @@ import { homedir } from 'node:os'
 import { delimiter, join } from 'node:path'
 
 const CACHE = join(homedir(), '.cache/catenary')
-const LTS = 26
 const SHOWN = { stdio: 'inherit' }
 
 /**
@@ -30,13 +29,4 @@ export function install (tools) {
   }
 
   return folders
-}
-
-/** Installs the current LTS of Node.js, and returns the folder of its program. */
-export function installLts () {
-  const prefix = join(CACHE, `node-${LTS}`)
-  const options = ['--prefix', prefix, '--ignore-scripts', '--no-audit', '--no-fund']
-  execFileSync('npm', ['install', ...options, `lts@npm:node-linux-${process.arch}@${LTS}`], SHOWN)
-
-  return join(prefix, 'node_modules/lts/bin')
 }

@@ -1,5 +1,4 @@
 /** Makes many requests for erasures on a virtual cluster, and then restarts, repairs and restores that cluster. */
-import '../../src/base/polyfill.js'
 import { numberOption } from '../../src/cli/syntax/arguments.js'
 import { SETTLED_KEPT } from '../../src/cluster/state/erasures.js'
 import { ManyErasures } from '../../test/cluster/many-erasures.js'

@@ -2,7 +2,6 @@
  * `npm run fuzz`: gives every decoder what is nearly right, for so many minutes, and the native code the same under
  * sanitizers.
  */
-import '../../src/base/polyfill.js'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

@@ -2,7 +2,6 @@
  * `npm run powercut`: three nodes under load lose their power again and again, all of them or two, and with it a random
  * part of what they had not synced; then everything that was acknowledged is looked for.
  */
-import '../../src/base/polyfill.js'
 import { randomInt } from 'node:crypto'
 import { mkdir, mkdtemp, realpath, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'

@@ -3,7 +3,6 @@
  * a model, and the reports about copies with the disks. A failing sequence is shrunk, and printed for `--replay` and
  * for `test/sequences/kept.ts`.
  */
-import '../../src/base/polyfill.js'
 import { inspect } from 'node:util'
 import { numberOption } from '../../src/cli/syntax/arguments.js'
 import { VirtualTime } from '../../test/cluster/virtual-time.js'
@@ -46,7 +45,7 @@ function report (title: string, sequence: Sequence, failure: unknown): void {
 
 /** Runs the sequence of a seed, and shrinks it if it fails. Returns whether it passed. */
 async function trySeed (seed: number): Promise<boolean> {
-  const sequence = sequenceOf(seed, args.length)
+  const sequence = await sequenceOf(seed, args.length)
   const beganMinutes = usedCpuMinutes()
   const failure = await failureOf(sequence, ({ op }, refusal) => {
     const what = refusal == null ? op : 'refused'

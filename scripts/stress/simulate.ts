@@ -2,7 +2,6 @@
  * Runs the seeded simulations: of whole nodes, and of the replication core alone, which is faster and breaks rules on
  * purpose. Many seeds, one with a trace, or with a rule broken.
  */
-import '../../src/base/polyfill.js'
 import { numberOption } from '../../src/cli/syntax/arguments.js'
 import { BROKEN, findBroken, SEEDS_UNTIL_NOTICED } from '../../test/simulation/core/broken.js'
 import {

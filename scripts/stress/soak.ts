@@ -2,7 +2,6 @@
  * Runs three nodes for a long time with a constant amount of live data, while segments, streams, groups, clients and
  * transactions come and go. Whatever keeps growing is a leak. Linux only. See docs/internals/soak.md.
  */
-import '../../src/base/polyfill.js'
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
 import { appendFile, mkdir, mkdtemp, rm } from 'node:fs/promises'

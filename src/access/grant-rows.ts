@@ -1,9 +1,8 @@
-import { groupBy } from '../base/group-by.js'
 import type { Entry } from './entries.js'
 
 /** Merges the entries that differ only in their right, so that each grant is one row, such as `append,read`. */
 export function grantRows (entries: readonly Entry[]): Entry[] {
-  const grants = groupBy(
+  const grants = Map.groupBy(
     entries,
     ({ subject, right, pattern, height, by, acl }) =>
       JSON.stringify([subject, pattern, height, by, acl && [right, acl]])

@@ -1,7 +1,6 @@
 /**
  * `catenary/client`: a client over an existing libp2p node, whereas `connect` of `catenary` creates its own.
  */
-import '../base/polyfill.js'
 import { InvalidArgumentError } from '../base/errors.js'
 import { openTelemetrySoon } from '../base/open-telemetry.js'
 import { withCredential } from '../client/credential-network.js'

@@ -1,5 +1,4 @@
 /** The public surface: a client of a cluster, what it works with, and every error it may throw. */
-import '../base/polyfill.js'
 
 export * from './surface.js'
 export * from '../base/errors.js'

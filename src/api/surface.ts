@@ -2,7 +2,6 @@
  * The public API that all builds share. It reaches nodes only through `client/ports.ts`, and uses neither libp2p nor
  * files.
  */
-import '../base/polyfill.js'
 
 export { AckedBatch } from '../client/write/acked-batch.js'
 export { StreamRecord, VerifiedBatch } from '../client/read/stream-record.js'

@@ -10,7 +10,7 @@ export async function inParallel<T, R> (
   work: (item: T) => Promise<R>
 ): Promise<R[]> {
   const queue = new PQueue({ concurrency })
-  queue.on('error', () => {
+  queue.addEventListener('error', () => {
     queue.clear()
   })
   try {

@@ -1,5 +1,4 @@
 /** Which partitions get copies of which, and which of them still have to be searched, by one state of the catalog. */
-import { groupBy } from '../base/group-by.js'
 import { partOf } from './state/catalog-state.js'
 import { copiers } from './state/copiers.js'
 import { recoveries } from './state/recoveries.js'
@@ -28,9 +27,9 @@ export class CopyGraph {
     const { all, targets } = partOf(state, copiers)
     this.#state = state
     this.#lastDue = lastDue
-    this.#bySource = groupBy([...all.values()], ({ source }) => source)
-    this.#byTarget = groupBy([...all.values()], ({ target }) => target)
-    this.#byWhole = groupBy([...targets.values()], ({ whole }) => whole)
+    this.#bySource = Map.groupBy([...all.values()], ({ source }) => source)
+    this.#byTarget = Map.groupBy([...all.values()], ({ target }) => target)
+    this.#byWhole = Map.groupBy([...targets.values()], ({ whole }) => whole)
   }
 
   /** Returns how far a partition was searched; undefined unless it gets copies. */

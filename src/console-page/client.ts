@@ -1,5 +1,4 @@
 /** What a page of your own imports: `catenary console --page DIR` serves this module as `client.js`. */
-import '../base/polyfill.js'
 import { connect as connectFrom } from './worker/connect.js'
 import type { Client } from '../api/client.js'
 

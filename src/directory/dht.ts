@@ -1,10 +1,8 @@
 /**
  * The DHT behind a port: kad-dht's events, keys, errors and pitfalls are only handled in this file.
  *
- * Two pitfalls of kad-dht: it runs no selector when a record is put, so an old record would replace a newer one; the
- * validator therefore rejects records older than the one that this node knows. And a get sends corrections to nodes
- * with older records before it yields its result, and fails if one of them rejects its correction; the answers are
- * therefore taken from the events.
+ * A pitfall of kad-dht: a get sends corrections to nodes with older records before it yields its result, and fails if
+ * one of them rejects its correction. The answers are therefore taken from the events.
  */
 import { peerDiscoverySymbol } from '@libp2p/interface'
 import { kadDHT, passthroughMapper } from '@libp2p/kad-dht'
@@ -118,15 +116,19 @@ export class KadDirectory implements ContentDirectory {
 
   async putTail (record: Uint8Array, signal: AbortSignal): Promise<number> {
     const key = tailKey(readTailRecord(record).stream)
-    // kad-dht stores its own puts without calling the validator
-    await this.#rules.validate(key, record)
-
     let taken = 0
-    await this.#drain(this.#dht.put(key, record, { signal }), signal, event => {
-      if (event.name === 'PEER_RESPONSE' && event.messageName === 'PUT_VALUE') {
-        taken++
+    try {
+      await this.#drain(this.#dht.put(key, record, { signal }), signal, event => {
+        if (event.name === 'PEER_RESPONSE' && event.messageName === 'PUT_VALUE') {
+          taken++
+        }
+      })
+    } catch (err) {
+      // No node takes a record if this one already stores a newer one.
+      if (((err as Error).cause as Error | undefined)?.name !== 'StaleRecordError') {
+        throw err
       }
-    })
+    }
 
     return taken
   }

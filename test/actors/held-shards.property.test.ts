@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { HeldShards } from '../../src/actors/sealed/held-shards.js'
 import { runsOf } from '../../src/chain/heights.js'
 import type { HeldShard } from '../../src/actors/sealed/held-shards.js'
@@ -29,8 +29,8 @@ function expectSame (held: HeldShards, all: readonly HeldShard[]): void {
 }
 
 describe("the indexes of a node's shards", () => {
-  it('answer like a search through all shards, after any changes and after a restart', () => {
-    fc.assert(fc.property(fc.array(CHANGE, { maxLength: 60, size: 'max' }), changes => {
+  it('answer like a search through all shards, after any changes and after a restart', async () => {
+    await fc.assert(fc.property(fc.array(CHANGE, { maxLength: 60, size: 'max' }), changes => {
       const held = new HeldShards()
       const model = new Map<string, HeldShard>()
       for (const { stream, number, history, state } of changes) {

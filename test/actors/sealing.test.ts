@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { Sealing } from '../../src/actors/shard/sealing.js'
 import { NoSpaceError, QuotaError, StreamUnavailableError } from '../../src/base/errors.js'
 import { SealReason } from '../../src/chain/index.js'
@@ -132,7 +132,7 @@ describe("a segment whose successor exceeds the stream's quota", () => {
       fc.constantFrom(0, 250, 4_000).map(waitMs => ({ reason: undefined, kept: undefined, fits: true, waitMs }))
     )
     await fc.assert(
-      fc.asyncProperty(fc.array(wishes, { minLength: 1, maxLength: 6 }), async list => {
+      fc.property(fc.array(wishes, { minLength: 1, maxLength: 6 }), async list => {
         ;[clock, seals, told, fits, needed] = [new ManualClock(), [], [], true, 5]
         const one = made()
         let wanted = 0

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { median, percentile, summarize } from '../../scripts/bench/harness/statistics.js'
 
 describe('bench statistics', () => {
@@ -19,8 +19,8 @@ describe('bench statistics', () => {
     expect(percentile([], 0.5)).to.be.NaN
   })
 
-  it('has the median between the lowest and the highest', () => {
-    fc.assert(fc.property(fc.array(fc.double({ noNaN: true, min: -1e9, max: 1e9 }), { minLength: 1 }), values => {
+  it('has the median between the lowest and the highest', async () => {
+    await fc.assert(fc.property(fc.array(fc.double({ noNaN: true, min: -1e9, max: 1e9 }), { minLength: 1 }), values => {
       const { median, lowest, highest } = summarize(values)
 
       expect(lowest).to.be.at.most(median)

@@ -1,7 +1,8 @@
 import { expect } from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { InvalidArgumentError } from '../../src/base/errors.js'
 import { nextStep, numberedFounders, waitingHints } from '../../src/bootstrap/founding.js'
+import { failureOf } from '../cluster/eventually.js'
 import type { Plan, FounderState } from '../../src/bootstrap/founding.js'
 
 const FOUNDERS = ['a-0', 'a-1', 'a-2']
@@ -74,8 +75,8 @@ describe('nodes that create a cluster together', () => {
     )
   })
 
-  it('never create two clusters, whichever nodes are away, restart or lose their data, and create one once all are connected', () => {
-    fc.assert(
+  it('never create two clusters, whichever nodes are away, restart or lose their data, and create one once all are connected', async () => {
+    await fc.assert(
       fc.property(HAPPENINGS, CLOCKS, (events, clocks) => {
         const { nodes } = comeTogether(new World(clocks), events)
 
@@ -86,16 +87,15 @@ describe('nodes that create a cluster together', () => {
     )
   })
 
-  it('create two if the rule is deliberately broken that all founders have to take part', () => {
-    const found = fc.check(
+  it('create two if the rule is deliberately broken that all founders have to take part', async () => {
+    const checked = fc.assert(
       fc.property(HAPPENINGS, CLOCKS, (events, clocks) => {
         comeTogether(new World(clocks, true), events)
       }),
       { numRuns: 1000 }
     )
 
-    expect(found.failed).to.equal(true)
-    expect(String(found.errorInstance)).to.include('clusters: plan of')
+    expect(String((await failureOf(checked)).cause)).to.include('clusters: plan of')
   })
 })
 

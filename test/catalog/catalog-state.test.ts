@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import {
@@ -80,7 +80,7 @@ describe("the catalog's state", () => {
     state = closedCatalog()
   })
 
-  it('is the same bytes for the same blocks, regardless of which snapshot a node started from', () => {
+  it('is the same bytes for the same blocks, regardless of which snapshot a node started from', async () => {
     const peers = fc.constantFrom(OPERATOR, ALICE, BOB, STRANGER, NODE)
     const subjects = fc.oneof(peers, fc.constantFrom('*', '@team'))
     const patterns = fc.constantFrom('*', 'a', 'a*', 'b.*', 'b.c')
@@ -142,7 +142,7 @@ describe("the catalog's state", () => {
     )
     let held = 0
 
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(
           fc.tuple(

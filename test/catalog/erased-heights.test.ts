@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { BusyError } from '../../src/base/errors.js'
 import { ALL_HEIGHTS, joined, without } from '../../src/chain/heights.js'
 import { decodeRuns, encodeRuns } from '../../src/chain/run-codec.js'
@@ -60,7 +60,7 @@ describe('the erased heights of a cluster', () => {
       since: fc.nat(4)
     })
 
-    await fc.assert(fc.asyncProperty(fc.array(step, { maxLength: 8 }), async steps => {
+    await fc.assert(fc.property(fc.array(step, { maxLength: 8 }), async steps => {
       await begin()
       for (const { runs, after, range, since } of steps) {
         erase(...runs)

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import {
   CERTIFICATE_BYTES_MAX,
   claimBytes,
@@ -106,7 +106,7 @@ describe('a certificate', () => {
 
   it('is rejected with any bit of any signature flipped', async () => {
     await fc.assert(
-      fc.asyncProperty(fc.nat({ max: 63 }), fc.nat({ max: 7 }), async (at, bit) => {
+      fc.property(fc.nat({ max: 63 }), fc.nat({ max: 7 }), async (at, bit) => {
         const signature = Uint8Array.from(second.signature, (byte, index) => index === at ? byte ^ (1 << bit) : byte)
 
         expect(await refusal({ ...claim, signatures: [first, { ...second, signature }] })).to.match(/wrong/)
@@ -200,8 +200,8 @@ describe('a receipt', () => {
     ).to.be.below(CERTIFICATE_BYTES_MAX)
   })
 
-  it('is decoded, or rejected with InvalidCertificateError, whatever the bytes', () => {
-    fc.assert(
+  it('is decoded, or rejected with InvalidCertificateError, whatever the bytes', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 300 }), bytes => {
         try {
           decodeCertificate(bytes)

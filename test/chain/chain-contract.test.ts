@@ -1,7 +1,7 @@
 /** One contract for the native chain and the pure one, and a comparison of the two over arbitrary input. */
 import { expect } from 'chai'
 import { createHash } from 'node:crypto'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import {
@@ -312,8 +312,8 @@ if (nativeChain != null) {
   const native = nativeChain
 
   describe('the native chain compared to the pure one', () => {
-    it('returns and writes the same, whatever bytes it gets', () => {
-      fc.assert(
+    it('returns and writes the same, whatever bytes it gets', async () => {
+      await fc.assert(
         fc.property(fc.oneof(hostile, fc.uint8Array({ maxLength: 400 })), bytes => {
           const count = bytes.length < FRAME_HEADER_BYTES ? 1 : Math.min(Buffer.from(bytes).readUInt32LE(12), 32)
 

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import {
   BlockKind,
   erasedRanges,
@@ -15,10 +15,10 @@ const blocks = ['one', '', 'the third', 'four'].map(text => Buffer.from(text))
 const run = (from: number, to: number): { from: number, to: number } => ({ from, to })
 
 describe('blocks without their data', () => {
-  it('have the same hashes, lengths and offsets as before, whichever of them are erased', () => {
+  it('have the same hashes, lengths and offsets as before, whichever of them are erased', async () => {
     const frame = filledFrame(blocks)
     const { height, end } = frame
-    fc.assert(fc.property(fc.subarray([0, 1, 2, 3]), erased => {
+    await fc.assert(fc.property(fc.subarray([0, 1, 2, 3]), erased => {
       const bytes = withoutData(frame.bytes, erased.map(index => run(height + index, height + index + 1)))
       const [kept] = [...framesOf(bytes)]
       expect(verifyFrame(kept!)).to.equal(true)

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import {
   BlockKind,
   bytesEqual,
@@ -80,8 +80,8 @@ function isAccepted (bytes: Uint8Array, place: FramePosition): boolean {
 }
 
 describe('any frame', () => {
-  it('has the same blocks after being split into two frames', () => {
-    fc.assert(
+  it('has the same blocks after being split into two frames', async () => {
+    await fc.assert(
       fc.property(
         fc.oneof(numbered, ownNumbers, unnumbered).filter(({ data }) => data.length > 1),
         fc.nat(),
@@ -102,8 +102,8 @@ describe('any frame', () => {
     )
   })
 
-  it('is decoded from its bytes with every block as it was written', () => {
-    fc.assert(fc.property(written, anyPlace, ({ frame, data, numbers }, place) => {
+  it('is decoded from its bytes with every block as it was written', async () => {
+    await fc.assert(fc.property(written, anyPlace, ({ frame, data, numbers }, place) => {
       fillFrame(frame, place)
       const read = parseFrame(Buffer.from(frame.bytes))
 
@@ -123,8 +123,8 @@ describe('any frame', () => {
     }))
   })
 
-  it('has the hashes of the slow and obvious model', () => {
-    fc.assert(fc.property(written, anyPlace, ({ frame }, place) => {
+  it('has the hashes of the slow and obvious model', async () => {
+    await fc.assert(fc.property(written, anyPlace, ({ frame }, place) => {
       fillFrame(frame, place)
 
       const model = modelBlocks(frame.bytes).map(block => block.hash)
@@ -135,8 +135,8 @@ describe('any frame', () => {
     }))
   })
 
-  it('is rejected with any bit of it flipped', () => {
-    fc.assert(
+  it('is rejected with any bit of it flipped', async () => {
+    await fc.assert(
       fc.property(written, anyPlace, fc.nat(), fc.integer({ min: 0, max: 7 }), ({ frame }, place, position, bit) => {
         fillFrame(frame, place)
         const bytes = Buffer.from(frame.bytes)
@@ -169,8 +169,8 @@ describe('any frame', () => {
     }
   })
 
-  it('is rejected when it is truncated', () => {
-    fc.assert(fc.property(written, anyPlace, fc.nat(), ({ frame }, place, length) => {
+  it('is rejected when it is truncated', async () => {
+    await fc.assert(fc.property(written, anyPlace, fc.nat(), ({ frame }, place, length) => {
       fillFrame(frame, place)
 
       expect(isAccepted(frame.bytes.subarray(0, length % frame.length), place)).to.equal(false)
@@ -179,8 +179,8 @@ describe('any frame', () => {
 })
 
 describe('arbitrary bytes', () => {
-  it('are a frame or cause an InvalidFrameError, nothing else', () => {
-    fc.assert(
+  it('are a frame or cause an InvalidFrameError, nothing else', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 400 }), bytes => {
         isAccepted(bytes, { height: 0, timestamp: 0, prevHash: new Uint8Array(32) })
       }),
@@ -188,7 +188,7 @@ describe('arbitrary bytes', () => {
     )
   })
 
-  it('after a plausible header are a frame or cause an InvalidFrameError, nothing else', () => {
+  it('after a plausible header are a frame or cause an InvalidFrameError, nothing else', async () => {
     const header = fc.record({
       kind: fc.nat({ max: 5 }),
       flags: fc.nat({ max: 4 }),
@@ -199,7 +199,7 @@ describe('arbitrary bytes', () => {
       sizes: fc.array(fc.nat({ max: 16 }), { maxLength: 20 })
     })
 
-    fc.assert(
+    await fc.assert(
       fc.property(header, ({ kind, flags, length, count, sequence, body, sizes }) => {
         const bytes = Buffer.concat([Buffer.alloc(128), body])
         bytes.write('CTN2')

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 import { expect } from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { HashTree, leavesBelow, rootOfPath } from '../../src/chain/index.js'
 import { hex } from './model.js'
 
@@ -39,10 +39,10 @@ describe('the tree over block hashes', () => {
     }
   })
 
-  it('has a path from each leaf to the root, which leads nowhere else if any of it changes', () => {
+  it('has a path from each leaf to the root, which leads nowhere else if any of it changes', async () => {
     const tree = new HashTree()
     tree.append(Buffer.concat(leaves))
-    fc.assert(fc.property(fc.integer({ min: 1, max: 70 }), fc.nat(), fc.nat(), (count, one, other) => {
+    await fc.assert(fc.property(fc.integer({ min: 1, max: 70 }), fc.nat(), fc.nat(), (count, one, other) => {
       const index = one % count
       const path = tree.path(index, count)
       const root = hex(tree.root(count))

@@ -1,13 +1,13 @@
 import { expect } from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { readUint64, toSafeInteger, writeUint64 } from '../../src/chain/index.js'
 import { InvalidArgumentError } from '../../src/base/errors.js'
 
 describe('64-bit numbers', () => {
   const view = new DataView(new ArrayBuffer(16))
 
-  it('are written and read like any other little-endian ones', () => {
-    fc.assert(fc.property(fc.nat({ max: Number.MAX_SAFE_INTEGER }), value => {
+  it('are written and read like any other little-endian ones', async () => {
+    await fc.assert(fc.property(fc.nat({ max: Number.MAX_SAFE_INTEGER }), value => {
       writeUint64(view, 3, value)
 
       expect(view.getBigUint64(3, true)).to.equal(BigInt(value))
@@ -15,8 +15,8 @@ describe('64-bit numbers', () => {
     }))
   })
 
-  it('above the safe integers are not read', () => {
-    fc.assert(fc.property(fc.bigInt({ min: 1n << 53n, max: (1n << 64n) - 1n }), value => {
+  it('above the safe integers are not read', async () => {
+    await fc.assert(fc.property(fc.bigInt({ min: 1n << 53n, max: (1n << 64n) - 1n }), value => {
       view.setBigUint64(0, value, true)
 
       expect(readUint64(view, 0)).to.satisfy(Number.isNaN)

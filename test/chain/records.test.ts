@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { MalformedRecordError } from '../../src/base/errors.js'
 import { checkRecord, decodeRecord, encodeRecord, hashOfKey, keyOfRecord } from '../../src/chain/index.js'
 import type { RecordParts } from '../../src/chain/index.js'
@@ -76,7 +76,7 @@ describe('a record', () => {
       .to.throw(MalformedRecordError, 'the name of header 1')
   })
 
-  it('is decoded as it was encoded, and its key can be read separately', () => {
+  it('is decoded as it was encoded, and its key can be read separately', async () => {
     const part = fc.option(fc.uint8Array(), { nil: undefined })
     const headers = fc.array(
       fc.record({
@@ -86,15 +86,15 @@ describe('a record', () => {
       { maxLength: 16 }
     )
     const time = fc.option(fc.nat({ max: 2 ** 48 - 1 }), { nil: undefined })
-    fc.assert(fc.property(fc.record({ key: part, headers, value: part, time }), record => {
+    await fc.assert(fc.property(fc.record({ key: part, headers, value: part, time }), record => {
       const encoded = encodeRecord(record)
       expect(plain(decodeRecord(encoded))).to.deep.equal(plain(record))
       expect(keyOfRecord(encoded)).to.deep.equal(record.key == null ? undefined : Buffer.from(record.key))
     }))
   })
 
-  it('is decoded or rejected, whatever the bytes, by both implementations alike', () => {
-    fc.assert(
+  it('is decoded or rejected, whatever the bytes, by both implementations alike', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 40 }), data => {
         let record: RecordParts | undefined
         try {

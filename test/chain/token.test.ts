@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { base32 } from 'multiformats/bases/base32'
 import { base58btc } from 'multiformats/bases/base58'
 import {
@@ -36,8 +36,8 @@ describe('tokens', () => {
   const segment = hashToId(Buffer.alloc(32, 1))
   const block = hashToId(Buffer.alloc(32, 2))
 
-  it('are decoded from text and from bytes', () => {
-    fc.assert(fc.property(hash, hash, (segment, block) => {
+  it('are decoded from text and from bytes', async () => {
+    await fc.assert(fc.property(hash, hash, (segment, block) => {
       const text = formatToken(segment, block)
       const parsed = parseToken(text)
       const decoded = decodeToken(encodeToken(parsed))
@@ -47,16 +47,16 @@ describe('tokens', () => {
     }))
   })
 
-  it('encode hashes in multibase base32, and reject other bytes', () => {
-    fc.assert(fc.property(hash, fc.uint8Array({ maxLength: 40 }), (hash, others) => {
+  it('encode hashes in multibase base32, and reject other bytes', async () => {
+    await fc.assert(fc.property(hash, fc.uint8Array({ maxLength: 40 }), (hash, others) => {
       expect([hash, others].map(bytes => hashToId(bytes))).to.deep.equal(
         [hash, others].map(bytes => base32.encode(bytes))
       )
     }))
   })
 
-  it('are equal if, and only if, their text is: there is one text for each pair of hashes', () => {
-    fc.assert(
+  it('are equal if, and only if, their text is: there is one text for each pair of hashes', async () => {
+    await fc.assert(
       fc.property(
         hash,
         hash,
@@ -81,8 +81,8 @@ describe('tokens', () => {
     )
   })
 
-  it('are parsed, or rejected with InvalidTokenError, whatever the text', () => {
-    fc.assert(
+  it('are parsed, or rejected with InvalidTokenError, whatever the text', async () => {
+    await fc.assert(
       fc.property(
         fc.oneof(
           fc.string(),

@@ -89,7 +89,7 @@ interface Violation {
 }
 
 async function violationsOf (tree: string): Promise<Violation[]> {
-  const bin = join(root, 'node_modules/dependency-cruiser/bin/dependency-cruise.mjs')
+  const bin = join(root, 'node_modules/dependency-cruiser/bin/dependency-cruiser.mjs')
   const { stdout } = await run(process.execPath, [
     bin,
     'src',

@@ -3,7 +3,7 @@
  * filters.
  */
 import { expect } from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { BlockKind, encodeProducers, hashToId } from '../../src/chain/index.js'
 import { patientClock } from '../patient-clock.js'
 import { setup } from './support.js'
@@ -308,7 +308,7 @@ async function turns (): Promise<void> {
 describe('a read from any position', () => {
   it('yields the same blocks as a filter of all blocks, without complaints about nodes', async () => {
     await fc.assert(
-      fc.asyncProperty(cases, async of => {
+      fc.property(cases, async of => {
         const all = await setup()
         try {
           await new Reading(of, all).run()

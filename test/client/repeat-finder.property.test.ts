@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { systemClock } from '../../src/base/clock.js'
 import { encodeRecord, fingerprintOfRecord, isTimely, signatureOfRecord, stampRecord } from '../../src/chain/index.js'
 import { RepeatFinder } from '../../src/client/authors/repeat-finder.js'
@@ -60,7 +60,7 @@ describe('a RepeatFinder', () => {
     })
     const stream = fc.array(record, { minLength: 40, maxLength: 40 })
     const ranges = fc.array(fc.tuple(fc.nat(39), fc.integer({ min: 1, max: 8 })), { minLength: 10 })
-    await fc.assert(fc.asyncProperty(stream, ranges, fc.constantFrom(2, 6, 100), async (written, asked, most) => {
+    await fc.assert(fc.property(stream, ranges, fc.constantFrom(2, 6, 100), async (written, asked, most) => {
       const blocks = blocksFor(written)
       const all = sightingsOf(blocks)
       const finder = finderOf(blocks, most)

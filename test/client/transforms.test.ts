@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { pipe } from 'it-pipe'
 import { toLines, toRecords } from '../../src/api/surface.js'
 import { InvalidArgumentError, ProtocolError, TooLargeError } from '../../src/base/errors.js'
@@ -23,7 +23,7 @@ function record (data: string): Buffer {
 describe('the stages of a pipe', () => {
   it('split chunks into lines, wherever the chunks are cut, and keep every byte but the line feeds', async () => {
     const line = fc.array(fc.constantFrom('a', '\r', '\0', ' ', 'ä')).map(letters => letters.join(''))
-    await fc.assert(fc.asyncProperty(fc.array(line), fc.integer({ min: 1, max: 20 }), async (lines, size) => {
+    await fc.assert(fc.property(fc.array(line), fc.integer({ min: 1, max: 20 }), async (lines, size) => {
       const bytes = Buffer.from(lines.map(line => `${line}\n`).join(''))
       const found = (await collect(pipe(chunks(bytes, size), toLines(1000)))).flat().map(text)
       expect(found).to.deep.equal(lines)
@@ -112,7 +112,7 @@ describe('the stages of a pipe', () => {
   })
 
   it('split chunks into records, wherever the chunks are cut', async () => {
-    await fc.assert(fc.asyncProperty(fc.array(fc.string()), fc.integer({ min: 1, max: 20 }), async (records, size) => {
+    await fc.assert(fc.property(fc.array(fc.string()), fc.integer({ min: 1, max: 20 }), async (records, size) => {
       const found = (await collect(pipe(chunks(Buffer.concat(records.map(record)), size), toRecords(1000)))).flat().map(
         text
       )

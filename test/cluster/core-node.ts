@@ -1,5 +1,4 @@
 /** Runs a node without any feature until its parent process ends: `core-node.js CLUSTER_DIRECTORY INDEX`. */
-import '../../src/base/polyfill.js'
 import { join } from 'node:path'
 import { CoreClient } from '../../src/client/core-client.js'
 import { CLUSTER_FILE, nodeFolder, readClusterFile } from '../../src/node/start/cluster-file.js'

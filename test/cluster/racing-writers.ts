@@ -53,4 +53,4 @@ async function race (): Promise<void> {
 
 await Promise.all(Array.from({ length: Number(writers) }, race))
 await client.close()
-process.send!(result, () => process.disconnect())
+process.send!(result, () => process.disconnect!())

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { SequenceTakenError } from '../../src/base/errors.js'
 import { VirtualCluster } from './virtual-cluster.js'
 import type { AckedBatch, Client, Stream, StreamRecord, Writer } from '../../src/api/surface.js'
@@ -53,7 +53,7 @@ describe('a producer that repeats blocks that may have been written', () => {
   it('gets the position of each earlier block, and new ones are appended, however the frames are cut', async () => {
     let run = 0
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         cuts,
         cuts,
         fc.integer({ min: 1, max: BLOCKS }),

@@ -2,7 +2,6 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import '../../src/base/polyfill.js'
 import { generateKeyPair } from '@libp2p/crypto/keys'
 import { createHost } from '../../src/node/start/host.js'
 import { signerOf } from '../../src/transport/keys.js'

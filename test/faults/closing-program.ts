@@ -48,4 +48,4 @@ process.send!({
   create: await create,
   status: await status
 })
-process.disconnect()
+process.disconnect!()

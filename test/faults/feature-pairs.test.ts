@@ -7,7 +7,6 @@ import { join } from 'node:path'
 import { expect } from 'chai'
 import { inParallel } from '../../src/base/in-parallel.js'
 import { World } from '../sequences/world.js'
-import { groupBy } from '../../src/base/group-by.js'
 import type { Operation } from '../sequences/operations.js'
 import type { Depth } from '../sequences/world.js'
 
@@ -115,7 +114,7 @@ describe('the pairs of features', () => {
     expect([...(await documentedOutcomes()).keys()]).to.deep.equal(PAIRS.map(pair => pair.join()))
   })
 
-  for (const [name, pairs] of groupBy(PAIRS, clusterNameOf)) {
+  for (const [name, pairs] of Map.groupBy(PAIRS, clusterNameOf)) {
     it(`work or are refused as their table says, ${name}`, async () => {
       const documented = await documentedOutcomes()
 

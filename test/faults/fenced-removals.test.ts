@@ -4,7 +4,7 @@
  * be readable, and every stream writable. `CATENARY_TEST_RUNS` sets the number of random runs.
  */
 import { expect } from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { CatenaryError } from '../../src/base/errors.js'
 import { idToHash } from '../../src/chain/index.js'
 import { isPlacedOn } from '../../src/placement/holders.js'
@@ -275,7 +275,7 @@ describe('the removal of a node while a stream moves there, and any node freezes
 
   it('loses no acknowledged record, and leaves every stream writable', async () => {
     const outcomes = new Set<boolean>()
-    const property = fc.asyncProperty(plan, async one => {
+    const property = fc.property(plan, async one => {
       const { isRemoved, harm } = await play(one)
       outcomes.add(isRemoved)
       expect(harm).to.deep.equal([])

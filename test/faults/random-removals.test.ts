@@ -3,7 +3,7 @@
  * lost. Then a node dies. No caller that removes a member without `force` may lose an acknowledged record with it.
  */
 import { expect } from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { NodeNeededError } from '../../src/base/errors.js'
 import { collect } from '../cluster/keyed-records.js'
 import { VirtualCluster } from '../cluster/virtual-cluster.js'
@@ -159,7 +159,7 @@ describe('the removal of a member after a random history', () => {
   for (const caller of CALLERS) {
     it(`by ${caller} loses no acknowledged record`, async () => {
       const outcomes = new Set<boolean>()
-      const property = fc.asyncProperty(history, async one => {
+      const property = fc.property(history, async one => {
         outcomes.add(await run(caller, one))
       })
       const examples: Array<[History]> = [

@@ -12,7 +12,7 @@ const OPERATIONS_MAX = 10
 describe('sequences of operations', () => {
   for (let seed = TEST_SEED; seed < TEST_SEED + RANDOM_SEQUENCES; seed++) {
     it(`agree with the model: npm run sequences -- --minutes 0 --length ${OPERATIONS_MAX} --seed ${seed}`, async () => {
-      await runSequence(sequenceOf(seed, OPERATIONS_MAX))
+      await runSequence(await sequenceOf(seed, OPERATIONS_MAX))
     })
   }
 

@@ -3,7 +3,6 @@
  * still held.
  */
 import { setImmediate as turn } from 'node:timers/promises'
-import '../../src/base/polyfill.js'
 
 /** what a collection frees may hold something else that only the next one frees */
 const ROUNDS = 5

@@ -1,6 +1,6 @@
 import { rejects } from 'node:assert/strict'
 import { expect } from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { BusyError, SequenceTakenError } from '../../src/base/errors.js'
 import { bytesEqual, fillFrame, FrameBuilder, hashToId } from '../../src/chain/index.js'
 import { AckedBatch } from '../../src/client/write/acked-batch.js'
@@ -90,7 +90,7 @@ describe('blocks that a producer sends again', () => {
   it('are found at their positions, whatever was searched before', async () => {
     let found = 0
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(fc.tuple(producers, fc.integer({ min: 1, max: 4 })), { minLength: 20, maxLength: 60 }),
         fc.array(fc.tuple(producers, fc.nat(), fc.integer({ min: 1, max: 4 })), { minLength: 20, maxLength: 20 }),
         async (frames, questions) => {

@@ -24,10 +24,7 @@ describe('V8 in a process of Catenary', () => {
       '--eval',
       MARKED_ONCE
     ])
-    const named = (pattern: RegExp): Array<string | undefined> => [...stdout.matchAll(pattern)].map(match => match[1])
-    const limits = named(/\[HeapController\] Limit: .* \(([\d.]+)\)/g)
-    // Node.js 24 and later say it in a line before
-    const factors = limits.length > 0 ? limits : named(/\[HeapController\] factor ([\d.]+)/g)
+    const factors = Array.from(stdout.matchAll(/\[HeapController\] factor ([\d.]+)/g), match => match[1])
 
     expect(factors).not.to.be.empty
     expect(new Set(factors)).to.deep.equal(new Set(['3.0']))

@@ -1,6 +1,6 @@
 /** Any mix of requests passes `Admission` in order, as those of native clients and of Kafka's clients do. */
 import { expect } from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { OverloadedError } from '../../src/base/errors.js'
 import { Pressure } from '../../src/base/pressure.js'
 import { Admission, Lane } from '../../src/protocols/wire/admission.js'
@@ -29,7 +29,7 @@ const scenarios = fc.record({
 
 describe('requests of mixed sizes, under overload and quotas', () => {
   it('begin in their order, and each is carried out or refused, whenever its connection closes', async () => {
-    await fc.assert(fc.asyncProperty(scenarios, async ({ isLate, requests, closesMs }) => {
+    await fc.assert(fc.property(scenarios, async ({ isLate, requests, closesMs }) => {
       const clock = new ManualClock()
       const startMs = clock.nowMs()
       const pressure = Object.defineProperty(new Pressure(clock), 'isLate', { value: isLate })

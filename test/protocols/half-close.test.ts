@@ -11,7 +11,7 @@ import { Channel } from '../../src/protocols/wire/channel.js'
 import { decodeError } from '../../src/protocols/wire/errors.js'
 import { serveStreaming } from '../../src/protocols/wire/streaming-rpc.js'
 import { serveUnary } from '../../src/protocols/wire/unary-rpc.js'
-import { yamuxWithBatchedWindowUpdates } from '../../src/transport/patches/yamux-with-batched-window-updates.js'
+import { patchedYamux } from '../../src/transport/patches/patched-yamux.js'
 import { KiB, MiB, prefixed, settle, someId, until, World } from './world.js'
 import type { StreamMuxer } from '@libp2p/interface'
 import type { ReadEvent, ReadRequest } from '../../src/protocols/read/service.js'
@@ -36,7 +36,7 @@ for (const isEarly of [false, true]) {
       return await world.node(
         {},
         {
-          streamMuxers: [yamuxWithBatchedWindowUpdates({})],
+          streamMuxers: [patchedYamux({})],
           connectionGater: { denyInboundUpgradedConnection: async () => isEarly && await setUp.promise }
         }
       )

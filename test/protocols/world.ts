@@ -1,5 +1,4 @@
 /** Real libp2p nodes on loopback with a gate and a network each, closed with the test that made them. */
-import '../../src/base/polyfill.js'
 import { identify } from '@libp2p/identify'
 import { noise } from '@libp2p/noise'
 import { tcp } from '@libp2p/tcp'

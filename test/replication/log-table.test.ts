@@ -68,8 +68,8 @@ function play (
 }
 
 describe('the log table', () => {
-  it('agrees with a list of the frames', () => {
-    fc.assert(fc.property(fc.array(anyOperation, { maxLength: 150 }), operations => {
+  it('agrees with a list of the frames', async () => {
+    await fc.assert(fc.property(fc.array(anyOperation, { maxLength: 150 }), operations => {
       const { log, model } = play(operations, 10)
 
       expect(log.rows).to.equal(model.length)
@@ -111,8 +111,8 @@ describe('the log table', () => {
 })
 
 describe('the table of producers', () => {
-  it('matches the log after any cuts, and evicts the least recently active producer first', () => {
-    fc.assert(
+  it('matches the log after any cuts, and evicts the least recently active producer first', async () => {
+    await fc.assert(
       fc.property(fc.array(anyOperation, { maxLength: 100 }), fc.integer({ min: 1, max: 6 }), (operations, limit) => {
         const { producers, model } = play(operations, limit)
         const last = new Map<string, { sequence: number, height: number }>()

@@ -2,7 +2,6 @@
 import { expect } from 'chai'
 import { systemClock } from '../../src/base/clock.js'
 import { ClosedError } from '../../src/base/errors.js'
-import { groupBy } from '../../src/base/group-by.js'
 import { Codec } from '../../src/chain/packs/codecs.js'
 import { partitionOfKey } from '../../src/chain/records/partitioner.js'
 import { KAFKA } from '../../src/features/kafka/wire/errors.js'
@@ -153,7 +152,7 @@ export class KafkaClient {
    */
   async produce (topic: string, partitions: number, records: readonly Written[], how: Producing): Promise<void> {
     await eventually(`${topic} has all partitions`, async () => (await this.describe(topic)).length === partitions)
-    const byPartition = groupBy(records, ({ key }) => partitionOfKey(Buffer.from(key), partitions))
+    const byPartition = Map.groupBy(records, ({ key }) => partitionOfKey(Buffer.from(key), partitions))
     for (const [partition, ofPartition] of byPartition) {
       const batches = []
       for (let from = 0; from < ofPartition.length; from += how.batch) {

@@ -1,7 +1,7 @@
 /** Kafka producers send requests of mixed sizes under overload and quotas, and close at any moment. */
 import { mock } from 'node:test'
 import { expect } from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { Pressure } from '../../src/base/pressure.js'
 import { ANONYMOUS } from '../../src/access/users.js'
 import { VirtualCluster } from '../cluster/virtual-cluster.js'
@@ -114,7 +114,7 @@ function expectInOrder ({ acks, ending }: Producer, sent: readonly Sent[], label
 describe("Kafka producers' requests of mixed sizes, under overload and quotas", () => {
   it('keep their order, and each is carried out or refused, whenever the connection closes', async () => {
     await fc.assert(
-      fc.asyncProperty(scenarios, async ({ isOverloaded, recordsPerSecond, producers }) => {
+      fc.property(scenarios, async ({ isOverloaded, recordsPerSecond, producers }) => {
         const cluster = await VirtualCluster.start(1, { closed: true, kafka: gatewayWithSockets })
         try {
           const operator = await cluster.operator()

@@ -1,5 +1,4 @@
 /** Runs seeds of one level, in a thread of its own. */
-import '../../src/base/polyfill.js'
 import { parentPort } from 'node:worker_threads'
 import { simulate } from './core/simulation.js'
 import { OverloadSimulation } from './node/overload-simulation.js'

@@ -4,7 +4,7 @@
  */
 import { createHash } from 'node:crypto'
 import { expect } from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { finishIndex } from '../../src/storage/segments/finish-index.js'
 import { finishIndexWith, nativeIndex } from '../../src/storage/segments/native.js'
 import type { FinishIndex } from '../../src/storage/segments/finish-index.js'
@@ -123,7 +123,7 @@ if (nativeIndex != null) {
   describe('the native code that finishes an index', () => {
     it('writes the same as the main thread', async () => {
       const word = fc.oneof(fc.integer({ min: 0, max: 0xffffffff }), fc.constantFrom(0, 1, 0xffffffff, 0x80000000))
-      await fc.assert(fc.asyncProperty(fc.array(fc.tuple(word, word), { maxLength: 3000 }), async keys => {
+      await fc.assert(fc.property(fc.array(fc.tuple(word, word), { maxLength: 3000 }), async keys => {
         const prefixes = Uint32Array.from(keys.flat())
 
         expect((await finished(native.finish, prefixes)).equals(await finished(finishIndex, prefixes))).to.equal(true)

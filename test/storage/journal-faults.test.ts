@@ -1,4 +1,3 @@
-import '../../src/base/polyfill.js'
 import { expect } from 'chai'
 import { encodeBatch } from '../../src/storage/disk/journal-batch.js'
 import { JOURNAL_FILE } from '../../src/storage/disk/journal.js'

@@ -196,7 +196,7 @@ eachMaps(maps => {
     }
 
     it('can be collected, and can outlive its process, without a fault in the count of external memory', async () => {
-      // From Node.js 24 on, V8 ends the process if that count becomes negative.
+      // V8 ends the process if that count becomes negative.
       await truncate(path, 64 * 1024 * 1024)
       const script = `
         import { openSync } from 'node:fs'

@@ -1,4 +1,3 @@
-import '../../src/base/polyfill.js'
 import { expect } from 'chai'
 import { ClosedError, StorageError } from '../../src/base/errors.js'
 import { MemoryStorage } from './memory-storage.js'

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { pairOf } from '../../src/storage/segments/key-pairs.js'
 import { packPairs, unpackPairs } from '../../src/storage/segments/packed-pairs.js'
 
@@ -11,9 +11,9 @@ describe('the packed pairs of a bucket', () => {
       .to.equal('ffffffffffff1f' + '05' + '01000000020000' + 'ac02' + '000000')
   })
 
-  it('are unpacked to the same pairs', () => {
+  it('are unpacked to the same pairs', async () => {
     const pair = fc.tuple(fc.maxSafeNat(), fc.integer({ min: 0, max: 2 ** 32 - 1 }))
-    fc.assert(fc.property(fc.array(pair), all => {
+    await fc.assert(fc.property(fc.array(pair), all => {
       const sorted = all.toSorted(([, a], [, b]) => a - b)
       const pairs = Uint32Array.from(sorted.flatMap(([hash, ordinal]) => pairOf(hash, ordinal)))
 

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { systemClock } from '../../src/base/clock.js'
 import { CorruptSegmentError } from '../../src/base/errors.js'
 import {
@@ -137,7 +137,7 @@ describe('a packed segment', () => {
       { minLength: 1, maxLength: 30, size: 'max' }
     )
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         frames,
         fc.array(fc.tuple(fc.nat(), fc.nat(), fc.nat(MiB)), { minLength: 8 }),
         async (all, asked) => {

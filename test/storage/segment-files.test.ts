@@ -284,7 +284,6 @@ eachMaps(maps => {
       needs(this, 'Unix signals')
       await storage.close()
       const script = `
-        import ${JSON.stringify(new URL('../../src/base/polyfill.js', import.meta.url).href)}
         import { openFileStorage } from ${
           JSON.stringify(new URL('../../src/storage/file-storage.js', import.meta.url).href)
         }

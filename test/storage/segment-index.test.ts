@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { CorruptSegmentError } from '../../src/base/errors.js'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { hashToId, sha256 } from '../../src/chain/index.js'
 import { finishIndex } from '../../src/storage/segments/finish-index.js'
 import { orderByHash } from '../../src/storage/segments/hash-order.js'
@@ -28,7 +28,7 @@ function indexOf (counts: readonly number[]): { index: OpenIndex, frames: Frame[
 describe('the index', () => {
   it('returns the same open and sealed, for any frames', async () => {
     await fc.assert(
-      fc.asyncProperty(fc.array(fc.integer({ min: 1, max: 40 }), { minLength: 1, maxLength: 120 }), async counts => {
+      fc.property(fc.array(fc.integer({ min: 1, max: 40 }), { minLength: 1, maxLength: 120 }), async counts => {
         const { index, frames } = indexOf(counts)
         const last = frames.at(-1) as Frame
         const place = {
@@ -102,9 +102,9 @@ describe('the index', () => {
     expect(index.blocks).to.equal(2)
   })
 
-  it('sorts by hash like a plain sort', () => {
+  it('sorts by hash like a plain sort', async () => {
     const word = fc.oneof(fc.integer({ min: 0, max: 0xffffffff }), fc.constantFrom(0, 1, 0xffffffff, 0x80000000))
-    fc.assert(fc.property(fc.array(fc.tuple(word, word)), keys => {
+    await fc.assert(fc.property(fc.array(fc.tuple(word, word)), keys => {
       const plain = keys.map((_, at) => at).sort((a, b) => {
         const [[highA, lowA], [highB, lowB]] = [keys[a] as [number, number], keys[b] as [number, number]]
 

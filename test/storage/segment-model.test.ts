@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { MemoryStorage } from './memory-storage.js'
 import { append, segmentHeader, texts } from './frames.js'
 import type { SegmentStore } from '../../src/storage/segment-store.js'
@@ -39,7 +39,7 @@ describe('a segment against its model', () => {
 
   it('contains what was appended and not cut, and after a crash at least what was synced', async () => {
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(step, { maxLength: 40 }),
         fc.boolean(),
         fc.boolean(),

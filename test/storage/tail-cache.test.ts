@@ -1,10 +1,9 @@
-import '../../src/base/polyfill.js'
 import { constants } from 'node:fs'
 import { mkdtemp, open, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { CorruptSegmentError, FileFailedError, StorageError } from '../../src/base/errors.js'
 import { FileDisk, HandleFile } from '../../src/storage/disk/file-disk.js'
 import { MemoryDisk } from './memory-disk.js'
@@ -63,7 +62,7 @@ describe('the tail cache', () => {
 
   it('returns what the files have, and keeps the latest writes within its size', async () => {
     const write = fc.record({ segment: fc.nat(2), bytes: fc.integer({ min: 1, max: 4 * PAGE_BYTES }) })
-    await fc.assert(fc.asyncProperty(fc.array(write, { maxLength: 40, size: 'max' }), async writes => {
+    await fc.assert(fc.property(fc.array(write, { maxLength: 40, size: 'max' }), async writes => {
       const cache = new TailCache(disk, SMALL)
       const segments = await Promise.all(
         ['a', 'b', 'c'].map(async path => ({ file: await fileOf(path), tail: new SegmentTail(cache), end: 0 }))

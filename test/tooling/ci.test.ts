@@ -71,7 +71,7 @@ describe('a run of CI', () => {
 
   /** Runs a table in which each job takes turns for the file of its name. Returns the summary without durations. */
   function run (jobs: ReadonlyArray<Partial<Job>>, ...args: string[]): { status: number | null, lines: string[] } {
-    const defaults = { when: 'turn', command: 'true', seconds: 1, isOnOldestNode: true }
+    const defaults = { when: 'turn', command: 'true', seconds: 1 }
     const table = { limitSeconds: 1_000, jobs: jobs.map(job => ({ ...defaults, paths: [job.name], ...job })) }
     writeFileSync(join(folder, '.ci/jobs.json'), JSON.stringify(table))
     const { status, stdout } = spawnSync('bash', ['.ci/run', ...args], { cwd: folder, encoding: 'utf8' })

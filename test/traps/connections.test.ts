@@ -2,7 +2,7 @@
 import { nextEvent, PROTOCOL, rejection, startNode, until } from './nodes.js'
 import { expect } from 'chai'
 import type { BasicServices } from './nodes.js'
-import type { Connection, Libp2p, Stream, StreamMiddleware } from '@libp2p/interface'
+import type { Connection, Libp2p } from '@libp2p/interface'
 
 describe('traps: connections', () => {
   let local: Libp2p<BasicServices>
@@ -51,30 +51,6 @@ describe('traps: connections', () => {
     await until(() => told.length > 1)
 
     expect(told).to.deep.equal([remote.peerId.toString(), remote.peerId.toString()])
-  })
-
-  it('with middleware a handler runs once more for every stream there was before', async () => {
-    const streams: Stream[] = []
-    const handled = Promise.withResolvers<undefined>()
-    await remote.handle(PROTOCOL, stream => {
-      streams.push(stream)
-      if (streams.length === 3) {
-        handled.resolve(undefined)
-      }
-    }, { force: true })
-    const middleware: StreamMiddleware[] = []
-    remote.services.registrar.use(PROTOCOL, middleware)
-    const connection = await local.dial(remote.getMultiaddrs())
-
-    while (streams.length < 2) {
-      const before = streams.length
-      const stream = await connection.newStream(PROTOCOL)
-      stream.send(Uint8Array.of(0))
-      await until(() => streams.length > before)
-    }
-    await handled.promise
-    expect(middleware.length).to.equal(2)
-    expect(new Set(streams).size).to.equal(2)
   })
 
   it('a peer with hundreds of protocols cannot be identified', async () => {

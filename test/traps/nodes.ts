@@ -1,5 +1,4 @@
 /** Real libp2p nodes on loopback, and what the tests of its traps need around them. */
-import '../../src/base/polyfill.js'
 import { identify } from '@libp2p/identify'
 import { noise } from '@libp2p/noise'
 import { ping } from '@libp2p/ping'

@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect } from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { reader, writer } from 'protons-runtime'
 import { InvalidArgumentError } from '../../src/base/errors.js'
 import { CopyCredit } from '../../src/protocols/copy/copy.pb.js'
@@ -28,12 +28,12 @@ describe('protobuf', () => {
     expect(CopyCredit.decode(Uint8Array.of(0x08, ...padded))).to.equal(7)
   })
 
-  it('is written right by the generated code, whatever the value', () => {
+  it('is written right by the generated code, whatever the value', async () => {
     const isKept = (value: number): boolean => CopyCredit.decode(CopyCredit.encode(value)) === value
     for (const value of [0, 1, 127, 128, 2 ** 31 - 1, 2 ** 31, 2 ** 32 - 1, 2 ** 32, 2 ** 32 + 2 ** 31, 2 ** 53 - 1]) {
       expect(isKept(value), String(value)).to.equal(true)
     }
-    fc.assert(fc.property(fc.maxSafeNat(), isKept))
+    await fc.assert(fc.property(fc.maxSafeNat(), isKept))
     expect(() => CopyCredit.encode(2 ** 53)).to.throw(InvalidArgumentError)
 
     for (

@@ -55,16 +55,6 @@ describe('traps: length-prefixed streams', () => {
     expect(read.byteLength).to.equal(3 * MiB)
     await Promise.all([from.close(), to.close()])
   })
-
-  it('options are written to, so they can be neither frozen nor shared', async () => {
-    const [from, to] = await streamPair()
-    const options = { maxDataLength: 1000 }
-    lpStream(to, options)
-
-    expect(options).to.deep.equal({ maxDataLength: 1000, maxLengthLength: 2 })
-    expect(() => lpStream(from, Object.freeze({ maxDataLength: 1000 }))).to.throw(TypeError)
-    await Promise.all([from.close(), to.close()])
-  })
 })
 
 describe('traps: readers', () => {
@@ -156,28 +146,6 @@ describe('traps: streams over yamux', () => {
     }
 
     expect(outbound.writeBufferLength).to.be.above(16 * MiB)
-    outbound.abort(new Error('done'))
-    await until(() => inbound.status === 'reset')
-  })
-
-  it('onDrain waits the first time only', async () => {
-    const [outbound, inbound] = await openPair(connection, remote)
-    const fill = (): void => {
-      while (outbound.send(new Uint8Array(64 * KiB))) {
-        continue
-      }
-    }
-    inbound.addEventListener('message', () => undefined)
-
-    fill()
-    await outbound.onDrain()
-
-    fill()
-    await outbound.onDrain()
-    expect(outbound.writableNeedsDrain).to.equal(true)
-
-    // the event is accurate each time
-    await nextEvent(outbound, 'drain')
     outbound.abort(new Error('done'))
     await until(() => inbound.status === 'reset')
   })

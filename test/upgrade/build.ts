@@ -1,5 +1,4 @@
 /** What the tests of upgrades use of each build. Later releases import this module from this one: only add to it. */
-import '../../src/base/polyfill.js'
 
 export { connect } from '../../src/api/connect.js'
 export { createNode } from '../../src/api/node/create-node.js'

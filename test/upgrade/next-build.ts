@@ -106,7 +106,7 @@ export async function buildNext (folder: string): Promise<Build> {
     splitting: true,
     format: 'esm',
     platform: 'node',
-    target: 'node20.19',
+    target: 'node26',
     external: ['classic-level', 'mmap-io'],
     banner: {
       js: "import { createRequire as requireFrom } from 'node:module'; const require = requireFrom(import.meta.url);"

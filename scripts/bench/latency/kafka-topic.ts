@@ -3,7 +3,6 @@
  * five requests in flight. A consumer fetches single records, as in Kafka's own EndToEndLatency.
  */
 import { connect } from 'node:net'
-import { groupBy } from '../../../src/base/group-by.js'
 import { encodeRecord, FrameBuilder } from '../../../src/chain/index.js'
 import { KAFKA } from '../../../src/features/kafka/wire/errors.js'
 import { eventually } from '../../../test/cluster/eventually.js'
@@ -88,7 +87,7 @@ class BrokerSender {
 
   /** Sends one request, and returns its first error code. */
   async produce (records: readonly RoutedValue[]): Promise<number> {
-    const partitions = [...groupBy(records, ({ partition }) => partition)]
+    const partitions = [...Map.groupBy(records, ({ partition }) => partition)]
     const partitionData = partitions.map(([index, values]) => ({ index, records: [batchOfValues(values)] }))
     const topicData = [{ name: this.#topic, partitionData }]
     const request = encodeRequest('Produce', PRODUCE_VERSION, {

@@ -1,5 +1,4 @@
 /** The client process of one system. It runs the turns that `TimedSystem` requests. Each row keeps its topic. */
-import '../../../src/base/polyfill.js'
 import { on } from 'node:events'
 import { TimedLoad } from './timed-load.js'
 import { connectTopics } from './topics.js'

@@ -1,5 +1,4 @@
 /** A client in a process of its own. Runs the commands that its parent sends over the IPC channel, one at a time. */
-import '../../../src/base/polyfill.js'
 import { loads } from './loads.js'
 import type { Connection, OpenConnection } from './connection.js'
 import type { LoadName } from './loads.js'

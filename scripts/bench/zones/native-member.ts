@@ -1,5 +1,4 @@
 /** The only member of a native group. It prints each record's height. The arguments are a testnet, stream and zone. */
-import '../../../src/base/polyfill.js'
 import { join } from 'node:path'
 import { connect } from '../../../src/api/connect.js'
 

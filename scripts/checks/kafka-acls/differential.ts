@@ -6,7 +6,6 @@
  *
  *   npm run check -- kafka acls [SEED]
  */
-import '../../../src/base/polyfill.js'
 import { mkdtemp, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

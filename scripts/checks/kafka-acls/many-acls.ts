@@ -4,7 +4,6 @@
  *
  *   npm run check -- kafka many-acls
  */
-import '../../../src/base/polyfill.js'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

@@ -5,7 +5,6 @@
  *
  * It needs a JDK and Maven.
  */
-import '../../../src/base/polyfill.js'
 import { execFile } from 'node:child_process'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'

@@ -6,7 +6,6 @@
  *
  * It needs Terraform, and Go to build the provider.
  */
-import '../../../src/base/polyfill.js'
 import { deepStrictEqual } from 'node:assert'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'

@@ -5,7 +5,6 @@
  *
  *   npm run check -- kafka followers [apache]    `apache` runs the same against Apache Kafka, for comparison
  */
-import '../../../src/base/polyfill.js'
 import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'

@@ -4,7 +4,6 @@
  *   npm run check -- kafka logins [PATTERN]
  *   npm run -s check -- kafka logins --record > scripts/checks/kafka-differential/kafka-4.4-logins.txt
  */
-import '../../../src/base/polyfill.js'
 import { spawn } from 'node:child_process'
 import { generateKeyPairSync } from 'node:crypto'
 import { once } from 'node:events'

@@ -4,9 +4,8 @@
  *
  *   npm run check -- kafka users
  *
- * It needs a JDK, Maven, OpenSSL, kcat, and Python 3.11 or earlier with pip.
+ * It needs a JDK, Maven, OpenSSL, kcat, and Python with pip.
  */
-import '../../../src/base/polyfill.js'
 import { spawn } from 'node:child_process'
 import { generateKeyPairSync } from 'node:crypto'
 import { once } from 'node:events'
@@ -36,7 +35,7 @@ const folder = await mkdtemp(join(tmpdir(), 'catenary-users-'))
 const [providerPort, ...kafkaPorts] = await freePorts(4) as [number, ...number[]]
 const issuer = `http://127.0.0.1:${providerPort}`
 const classPath = kafkaClassPath()
-const env = { ...process.env, PYTHONPATH: pythonPackage('kafka-python', '2.0.2') }
+const env = { ...process.env, PYTHONPATH: pythonPackage('kafka-python', '2.0.6') }
 let steps = 0
 
 /** Starts `oidc-provider` with one client, whose access tokens are JWTs for the audience `kafka`. */

@@ -11,7 +11,7 @@ export const IMAGE = `catenary:${
 }`
 export const IMAGE_ARCHIVES = ['pause.tar', 'catenary.tar'] as const
 
-const BASE_IMAGE = 'localhost/node:24'
+const BASE_IMAGE = 'localhost/node:26'
 /** It has the same parts as the official image: Debian, the official build of Node.js, and npm. */
 const BASE = `FROM scratch
 COPY debian /

@@ -23,7 +23,7 @@ const TOOLS = [
   'etcd',
   'coredns'
 ]
-const NODE = [`node@npm:node-linux-${process.arch}@24`, 'npm@11']
+const NODE = [`node@npm:node-linux-${process.arch}@26`, 'npm@11']
 
 /** Returns what the machine lacks and how to get it, or undefined. */
 export async function missingRequirement (): Promise<string | undefined> {

@@ -2,7 +2,6 @@
  * A process of `npm run check -- webhooks`: a sender that delivers every webhook twice, or the worker that counts them.
  * It keeps no state, so a sender begins with the first webhook again after it was killed.
  */
-import '../../../src/base/polyfill.js'
 import { connect } from '../../../src/api/connect.js'
 import { inParallel } from '../../../src/base/in-parallel.js'
 import { webhookOf } from './webhook.js'

@@ -2,7 +2,6 @@
  * Gives the native code input that is nearly valid, and compares its results with those of its twins in TypeScript.
  * `sanitized.ts` runs this file, with the duration in seconds and the first seed as its arguments.
  */
-import '../../../src/base/polyfill.js'
 import { deepStrictEqual, rejects, strictEqual } from 'node:assert'
 import portableCrc from 'crc-32/crc32c.js'
 import { addon } from '../../../src/base/addon.js'

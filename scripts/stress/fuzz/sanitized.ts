@@ -12,7 +12,7 @@ const ROOT = fileURLToPath(new URL('../../../..', import.meta.url))
 const INSIDE = fileURLToPath(new URL('native.js', import.meta.url))
 const HOOK = join(ROOT, 'scripts/stress/fuzz/use-sanitized.cjs')
 const FLAGS = [
-  '-std=c11',
+  '-std=c23',
   '-O1',
   '-g',
   '-fno-omit-frame-pointer',

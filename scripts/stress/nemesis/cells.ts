@@ -3,7 +3,6 @@
  * cells are killed or frozen. In `resize`, they go from 1 to 4 to 2 cells. Afterwards everything that was acknowledged
  * is looked for, and no segment may ever have had two shards on one node.
  */
-import '../../../src/base/polyfill.js'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { connect } from '../../../src/api/connect.js'

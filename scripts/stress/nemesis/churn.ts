@@ -4,7 +4,6 @@
  * again. Afterwards everything that was acknowledged is looked for, and every segment must have as many copies as it
  * should.
  */
-import '../../../src/base/polyfill.js'
 import { mkdir, readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'

@@ -2,7 +2,6 @@
  * The run itself, as a process of its own among the clients of its network: starts the nodes and the writers, injects
  * faults, heals, and reads everything. If it fails, its parent cleans up.
  */
-import '../../../src/base/polyfill.js'
 import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'

@@ -4,7 +4,6 @@
  * once and in order unless it was aborted, each group must have got each record at least once and in order, and the
  * offsets that a group commits must never have gone backwards.
  */
-import '../../../src/base/polyfill.js'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createRequire } from 'node:module'

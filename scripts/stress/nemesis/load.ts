@@ -3,7 +3,6 @@
  * acknowledgement is in this process's file before it counts. Started with a channel; ends when it receives `stop`, or
  * the channel closes.
  */
-import '../../../src/base/polyfill.js'
 import { openSync, writeSync } from 'node:fs'
 import { setTimeout as delay } from 'node:timers/promises'
 import { TailMismatchError } from '../../../src/base/errors.js'
@@ -59,7 +58,7 @@ await client.close()
 clearInterval(telling)
 tell()
 process.off('disconnect', abandoned)
-process.disconnect()
+process.disconnect!()
 
 function abandoned (): void {
   process.exit(1)

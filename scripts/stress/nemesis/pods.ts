@@ -4,7 +4,6 @@
  * their volume or without it. They are restarted one by one and become more and fewer while they are written to; then
  * everything that was acknowledged is looked for.
  */
-import '../../../src/base/polyfill.js'
 import { randomBytes } from 'node:crypto'
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'

@@ -1,5 +1,4 @@
 /** What the programs that `Runners` starts have in common. */
-import '../../../src/base/polyfill.js'
 import { setTimeout as delay } from 'node:timers/promises'
 import { CatenaryError } from '../../../src/base/errors.js'
 import { connect } from '../../../src/api/connect.js'

@@ -1,5 +1,4 @@
 /** The stranger: one attack, in a process and a network of its own. */
-import '../../../src/base/polyfill.js'
 import { writeFile } from 'node:fs/promises'
 import { constants, setPriority } from 'node:os'
 import { attack } from './attacks.js'

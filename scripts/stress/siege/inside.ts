@@ -2,7 +2,6 @@
  * The run itself, among the clients: starts the nodes, writes and reads all the time, and has one attack after the
  * other.
  */
-import '../../../src/base/polyfill.js'
 import { spawn } from 'node:child_process'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'

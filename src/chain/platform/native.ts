@@ -77,19 +77,20 @@ export type NativeCodecName = 'zstd' | 'unzstd' | 'lz4' | 'unlz4'
 /** `wipe` overwrites libzstd's working memory. */
 export const nativeCodecs = addon.codecs as Record<NativeCodecName, NativeCodec> & { wipe(): void } | undefined
 
-/** Node.js has these since 22.15. */
-const { zstdCompressSync, zstdDecompressSync } = zlib as unknown as Partial<
-  Record<'zstdCompressSync' | 'zstdDecompressSync', (bytes: Uint8Array, options: object) => Uint8Array>
->
 /** level 1, and a window of 2 MiB, more than a pack needs: `ZSTD_c_compressionLevel` and `ZSTD_c_windowLog` */
 const ZSTD_PARAMS = { 100: 1, 101: 21 }
 
-/** Encodes and decodes one zstd frame. */
-export const platformZstd = zstdCompressSync && zstdDecompressSync && {
-  compress: (bytes: Uint8Array) => zstdCompressSync(bytes, { params: ZSTD_PARAMS, pledgedSrcSize: bytes.length }),
-  decompress: (frame: Uint8Array, bytesMax: number): Decompressed => {
+interface Zstd {
+  readonly compress: (bytes: Uint8Array) => Uint8Array
+  readonly decompress: (frame: Uint8Array, bytesMax: number) => Decompressed
+}
+
+/** Encodes and decodes one zstd frame. Browsers lack it. */
+export const platformZstd: Zstd | undefined = {
+  compress: bytes => zlib.zstdCompressSync(bytes, { params: ZSTD_PARAMS, pledgedSrcSize: bytes.length }),
+  decompress: (frame, bytesMax) => {
     try {
-      return zstdDecompressSync(frame, { maxOutputLength: Math.max(1, bytesMax) })
+      return zlib.zstdDecompressSync(frame, { maxOutputLength: Math.max(1, bytesMax) })
     } catch (err) {
       return (err as NodeJS.ErrnoException).code === 'ERR_BUFFER_TOO_LARGE' ? 'too large' : 'damaged'
     }

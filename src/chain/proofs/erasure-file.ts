@@ -4,7 +4,6 @@
  * each stream's id.
  */
 import { InvalidProofError } from '../../base/errors.js'
-import { groupBy } from '../../base/group-by.js'
 import { bytesEqual, fromText, toBase64, toText } from '../bytes.js'
 import { majority } from '../seals/descriptor.js'
 import { reportLines, reportOf } from './erasure-report.js'
@@ -99,7 +98,7 @@ export async function verifyErasureFile (
 /** Returns the number of partitions that have erasures by the nodes' statements, and that this evidence lacks. */
 export function lackingPartitions (streams: readonly ErasureEvidence[]): number {
   let lacking = 0
-  for (const partitions of groupBy(streams, wholeStreamOf).values()) {
+  for (const partitions of Map.groupBy(streams, wholeStreamOf).values()) {
     const stated = partitions.flatMap(({ statements }) => statements)
       .reduce((most, { erasedPartitions }) => Math.max(most, erasedPartitions), 0)
     // A partition without such erasures can't stand in for one that has them.

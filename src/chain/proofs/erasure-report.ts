@@ -3,7 +3,6 @@
  * An erasure is done when no place that the cluster knows has the data (`docs/reference/formats.md` has the rules).
  */
 import { compareText } from '../../base/compare-text.js'
-import { groupBy } from '../../base/group-by.js'
 import type { Height, Timestamp } from '../numbers.js'
 import type { ErasureStatement, StatedPlace } from './erasure-statement.js'
 
@@ -52,7 +51,7 @@ export function reportOf (statements: readonly ErasureStatement[]): JoinedReport
   // A stream or the archive is only done once every node says so.
   const isDisputed = ({ kind, name }: ErasurePlace): boolean =>
     unfinished.has(name) || (missing.length > 0 && kind !== 'backup')
-  const lines = groupBy(
+  const lines = Map.groupBy(
     [...stated.filter(place => place.state !== 'done' || !isDisputed(place)), ...missing],
     ({ name, state, detail, until }) => JSON.stringify([name, state, detail, until])
   )
@@ -113,7 +112,7 @@ function wordsOfState ({ state }: ErasurePlace): string {
 
 /** Returns the names of the members that any statement lists, and that haven't made one for each partition. */
 function missingIn (statements: readonly ErasureStatement[]): string[] {
-  return distinct([...groupBy(statements, ({ stream }) => stream).values()].flatMap(ofPartition => {
+  return distinct([...Map.groupBy(statements, ({ stream }) => stream).values()].flatMap(ofPartition => {
     const signers = new Set(ofPartition.map(({ peerId }) => peerId))
     return ofPartition.flatMap(({ members }) =>
       members.filter(({ peerId }) => !signers.has(peerId)).map(one => one.name)

@@ -11,7 +11,6 @@ import { eachLook } from '../output/watch.js'
 import { clusterVersionOf } from '../../client/admin/cluster-version.js'
 import { compareSegments } from '../output/segment-order.js'
 import { hostAmong, nodesOf } from '../../base/members.js'
-import { groupBy } from '../../base/group-by.js'
 import { formatCount } from '../../base/format-count.js'
 import { describeVerdict, findProblems, isTroubled, masterlessStreams } from '../output/verdict.js'
 import type { NodeSeen, NodeStatus } from '../../protocols/admin/service.js'
@@ -168,7 +167,7 @@ function reportsByNode (reports: readonly NodeReport[]): NodeReport[][] {
   const numberOf = ({ peerId }: NodeReport): number => seen.get(peerId)?.cell ?? 0
   const ordered = reports.toSorted((a, b) => numberOf(a) - numberOf(b))
 
-  return [...groupBy(ordered, ({ peerId }) => seen.get(peerId)?.host ?? peerId).values()]
+  return [...Map.groupBy(ordered, ({ peerId }) => seen.get(peerId)?.host ?? peerId).values()]
 }
 
 /** Leaves out the silent peers that no node counts as a member. A cluster file still lists a node that was removed. */

@@ -3,7 +3,6 @@ import { systemClock } from '../../base/clock.js'
 import { withDeadline } from '../../base/deadline.js'
 import { CatenaryError, DeadlineError } from '../../base/errors.js'
 import { compareNames } from '../../chain/index.js'
-import { groupBy } from '../../base/group-by.js'
 import { formatCount } from '../syntax/sizes.js'
 import { wrapped } from './table.js'
 import { onlyGiven } from '../../base/undefined-options.js'
@@ -92,7 +91,9 @@ export function describeRisks (counts: readonly CopyCount[]): string[] {
     ...unrestored.length === 0 ? [] : [describeUnrestored(unrestored)],
     ...short.length === 0 ? [] : [describeShort(short)]
   ]
-  for (const ofZone of groupBy(lopsided, count => JSON.stringify([count.zoneMajority, mayBeHalf(count)])).values()) {
+  for (
+    const ofZone of Map.groupBy(lopsided, count => JSON.stringify([count.zoneMajority, mayBeHalf(count)])).values()
+  ) {
     paragraphs.push(describeMajority(ofZone))
   }
 

@@ -4,7 +4,6 @@
  * destroy a record nor hide a copy.
  */
 import { CatalogFullError, InvalidArgumentError, NotAllowedError, StreamNotFoundError } from '../../base/errors.js'
-import { groupBy } from '../../base/group-by.js'
 import { countNodes } from '../../base/members.js'
 import { without } from '../../chain/heights.js'
 import { CopiersPart as PbCopiersPart } from '../../chain/pb/catalog.pb.js'
@@ -192,7 +191,7 @@ function copiersTo ({ all, targets }: Copiers, stream: StreamId): Copier[] {
 function advanced (target: TargetRecord, context: ApplyContext): TargetRecord {
   const needed = witnessesNeeded(context)
   const furthest = target.reports.toSorted((a, b) => b.below - a.below)
-  const agreeing = [...groupBy(furthest, ({ searchedFrom }) => searchedFrom).values()]
+  const agreeing = [...Map.groupBy(furthest, ({ searchedFrom }) => searchedFrom).values()]
   const searchedBelow = Math.max(...agreeing.map(reports => reports[needed - 1]?.below ?? 0))
   if (searchedBelow <= target.searchedBelow) {
     return target

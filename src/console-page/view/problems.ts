@@ -1,5 +1,4 @@
 /** What is wrong with the cluster, in a sentence each, by the same rules as the alerts. */
-import { groupBy } from '../../base/group-by.js'
 import { hashOf } from './address.js'
 import { counted, DAY_MS, duration, size, titled } from './format.js'
 import { wholeNodes } from './whole-nodes.js'
@@ -174,7 +173,7 @@ function ofSealedCopies (nodes: readonly NodeRow[], streams: readonly StreamRow[
 function ofZones (streams: readonly StreamRow[]): Problem[] {
   const lopsided = streams.filter(({ count }) => count?.zoneMajority?.isAvoidable === true)
 
-  return [...groupBy(lopsided, ({ count }) => count?.zoneMajority?.zone)].flatMap(([zone, ofZone]) => {
+  return [...Map.groupBy(lopsided, ({ count }) => count?.zoneMajority?.zone)].flatMap(([zone, ofZone]) => {
     const where = zone === '' ? 'the zone without a name' : `zone ${zone}`
     return ofStreams(ofZone, [
       `has a majority of its copies in ${where}.`,

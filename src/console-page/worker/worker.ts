@@ -1,5 +1,4 @@
 /** The console's client: runs in a web worker, so that verifying blocks never delays the page. */
-import '../../base/polyfill.js'
 import { AnySignal } from '../../base/abort.js'
 import { CatenaryError, HistoryMismatchError, NotAllowedError } from '../../base/errors.js'
 import { systemClock } from '../../base/clock.js'

@@ -1,5 +1,4 @@
 /** Backups of whole clusters. */
-import '../../base/polyfill.js'
 
 export { backup } from './backup.js'
 export type { BackupOptions, BackupProgress, BackupReport } from './backup.js'

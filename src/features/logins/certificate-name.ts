@@ -3,6 +3,7 @@
  * `CN=billing,O=Acme`. ACLs that were written for Kafka spell the subject as Java prints it. Node.js prints subjects
  * differently, so its text wouldn't match these ACLs. This module therefore formats the subject itself, as Java does.
  */
+// These two must have the major version that `@libp2p/tls` uses (findings/libp2p-tls-needs-one-asn1-schema.sh).
 import { AsnConvert } from '@peculiar/asn1-schema'
 import { Certificate } from '@peculiar/asn1-x509'
 import type { AttributeTypeAndValue } from '@peculiar/asn1-x509'

@@ -2,7 +2,6 @@
 import { isDeepStrictEqual } from 'node:util'
 import { InvalidArgumentError } from '../../base/errors.js'
 import { formatCount } from '../../base/format-count.js'
-import { groupBy } from '../../base/group-by.js'
 import { compareByKey, compareInOrder } from './compare-records.js'
 import { GroupPosition } from './group-position.js'
 import type { RecordDifference } from './compare-records.js'
@@ -71,7 +70,7 @@ export async function compareClusters (clusters: Clusters, options: CompareOptio
   ]
   const corrects = options.setOffsets === true && differences.every(({ kind }) => kind === 'group')
   if (corrects) {
-    const byGroup = groupBy(corrections, ({ group }) => group)
+    const byGroup = Map.groupBy(corrections, ({ group }) => group)
     const active = copyAfter.groups.find(({ name, hasMembers }) => hasMembers && byGroup.has(name))
     if (active != null) {
       throw new InvalidArgumentError(`Group ${active.name} has members on ${copy.alias}. Stop them to set its offsets`)

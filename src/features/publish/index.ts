@@ -1,5 +1,4 @@
 /** Published logs: streams that others can verify with their own tools. */
-import '../../base/polyfill.js'
 
 export { bucket, folder } from './log-files.js'
 export type { LogFiles } from './log-files.js'

@@ -2,7 +2,6 @@
  * Decides which of a partition's erasures the entry of a place concerns. That keeps an erasure done while later ones
  * are in progress. An entry may be about a stream with copies, whose erasures became due later than the originals.
  */
-import { groupBy } from '../../base/group-by.js'
 import { isPending } from '../../cluster/state/erasures.js'
 import { stepsSince } from '../../cluster/state/steps.js'
 import { isMerged } from '../../protocols/admin/merged-erasure.js'
@@ -104,7 +103,7 @@ export class ErasureCoverage {
     const { about, trimmedTo } = entry
     const partitions = named.map(({ stream }) => stream).filter(stream => trimmedTo == null || stream === about)
     const originals = covered.erasures.flatMap(one => isMerged(one) ? this.#unmerged(one, covered, partitions) : one)
-    const byReference = partitions.map(stream => groupBy(this.#requestsOf(stream), ({ reference }) => reference))
+    const byReference = partitions.map(stream => Map.groupBy(this.#requestsOf(stream), ({ reference }) => reference))
     const after = this.#searchableAfter(entry.stream!, originals)
     const unsettled: CoveredRequest[] = []
     const pending: CoveredEntry[] = []
@@ -138,7 +137,10 @@ export class ErasureCoverage {
   #searchableAfter (source: StreamId, originals: readonly CoveredRequest[]): (original: CoveredRequest) => Height {
     const inRoot = searchableAfter([...this.erasures, ...originals], this.#isInCycle(this.#root))
     const followUps = this.#isInCycle(source) ? [] : this.#followUps.filter(({ request }) => request.stream === source)
-    const byOriginal = groupBy(followUps.filter(({ request }) => !isMerged(request)), ({ original }) => original.height)
+    const byOriginal = Map.groupBy(
+      followUps.filter(({ request }) => !isMerged(request)),
+      ({ original }) => original.height
+    )
 
     return original => {
       const inSource = byOriginal.get(original.height) ?? []

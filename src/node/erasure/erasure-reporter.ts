@@ -1,7 +1,6 @@
 /** Asks every place about a partition's erasures, and makes this node's statement of their answers. */
 import { THE_STREAM } from '../../actors/maintenance/data-place.js'
 import { formatCount } from '../../base/format-count.js'
-import { groupBy } from '../../base/group-by.js'
 import { digestOfErasures, groupOfStream, groupStreamName, kindOf, wholeNameOf } from '../../chain/index.js'
 import { LEFT_MAX } from '../../chain/pb/options.pb.js'
 import { purgedPartitionsOf } from '../../cluster/state/partitions.js'
@@ -150,7 +149,7 @@ export class ErasureReporter {
 
 /** Joins the places that have the same line, and replaces those for which a statement has no room. */
 function limited (places: readonly StatedPlace[]): StatedPlace[] {
-  const lines = groupBy(places, ({ since, only, ...line }) => JSON.stringify([line, only]))
+  const lines = Map.groupBy(places, ({ since, only, ...line }) => JSON.stringify([line, only]))
   const all = [...lines.values()].map(alike =>
     alike.reduce((first, place) => place.since < first.since ? place : first)
   )

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { expect } from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { jsonLines } from '../../../src/console-page/json-lines.js'
 import { hashOf, placeOf } from '../../../src/console-page/view/address.js'
 import { columnsOf, placeIn } from '../../../src/console-page/view/chain-layout.js'
@@ -32,7 +32,7 @@ describe("the console's page", () => {
     expect(preview(new Uint8Array(100_000))).to.equal(`${'00 '.repeat(39)}00…`)
   })
 
-  it('indents JSON, and changes none of its numbers, keys and escapes', () => {
+  it('indents JSON, and changes none of its numbers, keys and escapes', async () => {
     const json = '{"id":1669859068457630012, "2":[20.10,1E400,-0,{ }],"1":"\\u00e4 ,{\\"  ","id":null}'
 
     expect(jsonLines(json).map(({ indent, text, end }) => [indent + text, end])).to.deep.equal([
@@ -45,7 +45,7 @@ describe("the console's page", () => {
       ['  "id": null', undefined],
       ['}', undefined]
     ])
-    fc.assert(fc.property(fc.jsonValue(), value => {
+    await fc.assert(fc.property(fc.jsonValue(), value => {
       expect(jsonLines(JSON.stringify(value)).map(({ indent, text }) => indent + text).join('\n'))
         .to.equal(JSON.stringify(value, undefined, 2))
     }))

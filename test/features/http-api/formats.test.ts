@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { InvalidArgumentError } from '../../../src/base/errors.js'
 import { decodeEnvelope } from '../../../src/features/http-api/format/envelope.js'
 import { isArray, isJson, partsOf } from '../../../src/features/http-api/format/json-parts.js'
@@ -26,9 +26,9 @@ describe('the elements of a JSON array', () => {
     expect(parts.map(String)).to.deep.equal(['9007199254740993', '1.10', '{"a" : "],\\"\\\\"}', '[[],{}]'])
   })
 
-  it('are all valid exactly if JSON.parse accepts the array, and then are its elements', () => {
+  it('are all valid exactly if JSON.parse accepts the array, and then are its elements', async () => {
     const piece = fc.constantFrom('[', ']', '{', '}', ',', ':', '"', '\\', ' ', '1', '"a"', '[]', '{"a":1}', 'é', '1,')
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(piece, { maxLength: 7 }), fc.boolean(), (pieces, isClosed) => {
         const bytes = Buffer.from(`[${pieces.join('')}${isClosed ? ']' : ''}`)
         const parts = [...partsOf(bytes)]

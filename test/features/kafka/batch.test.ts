@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import {
   decodeRecord,
   encodeRecord,
@@ -69,13 +69,13 @@ describe('a Kafka record batch', () => {
     })
   }
 
-  it('has the same records after a way through a stream', () => {
+  it('has the same records after a way through a stream', async () => {
     const bytes = fc.option(fc.uint8Array({ maxLength: 300 }), { nil: undefined })
     const headers = fc.array(fc.record({ name: fc.string({ minLength: 1, maxLength: 20 }), value: bytes }), {
       maxLength: 5
     })
     const record = fc.record({ key: bytes, headers, value: bytes, time: fc.integer({ min: 0, max: 2 ** 40 }) })
-    fc.assert(fc.property(fc.array(record, { minLength: 1, maxLength: 20 }), records => {
+    await fc.assert(fc.property(fc.array(record, { minLength: 1, maxLength: 20 }), records => {
       const frame = placed(records.map(record => encodeRecord(record)))
       const batches = toBatches(frame, 'records')
       expect(toHex(convertEach(frame, 'records')), 'on platforms without the addon').to.equal(toHex(batches))
@@ -159,7 +159,7 @@ describe('a Kafka record batch', () => {
       .to.deep.equal([KAFKA.unsupportedForMessageFormat, KAFKA.invalidRecord])
   })
 
-  it('is rejected, or read, whatever its records consist of', () => {
+  it('is rejected, or read, whatever its records consist of', async () => {
     const good = parseBatch(
       toBatches(
         placed([
@@ -168,7 +168,7 @@ describe('a Kafka record batch', () => {
         'records'
       )
     )
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.nat({ max: good.records.length - 1 }),
         fc.nat({ max: 255 }),

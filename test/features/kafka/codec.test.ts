@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect } from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { ProtocolError } from '../../../src/base/errors.js'
 import { fromHex } from '../../../src/chain/index.js'
 import { APIS } from '../../../src/features/kafka/wire/apis.js'
@@ -135,9 +135,9 @@ describe('the codec of Kafka messages', () => {
     expect(() => encodeResponse(ProduceApi, 3, CORRELATION, { responses })).to.throw(TypeError, /Produce.*erorCode/)
   })
 
-  it('reads each request, or rejects it, whatever its bytes are', () => {
+  it('reads each request, or rejects it, whatever its bytes are', async () => {
     const apis: Api[] = [...APIS.values()]
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.constantFrom(...apis),
         fc.nat({ max: 12 }),

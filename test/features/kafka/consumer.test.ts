@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { KAFKA } from '../../../src/features/kafka/wire/errors.js'
 import { ASSIGNORS, partitionId } from '../../../src/features/kafka/groups/assignors.js'
 import { ConsumerGroup, JOIN, LEAVE } from '../../../src/features/kafka/groups/consumer.js'
@@ -33,8 +33,8 @@ describe('the assignors', () => {
   })
 
   for (const [name, assign] of Object.entries(ASSIGNORS)) {
-    it(`${name} gives each partition to exactly one of its subscribers`, () => {
-      fc.assert(fc.property(groups, members => {
+    it(`${name} gives each partition to exactly one of its subscribers`, async () => {
+      await fc.assert(fc.property(groups, members => {
         const result = assign(members)
 
         expect(result.flat()).to.have.members([...new Set(members.flatMap(({ topics }) => partitionsIn(topics)))])
@@ -43,8 +43,8 @@ describe('the assignors', () => {
     })
   }
 
-  it('uniform leaves no owner with two more than another subscriber, and then moves nothing', () => {
-    fc.assert(fc.property(groups, members => {
+  it('uniform leaves no owner with two more than another subscriber, and then moves nothing', async () => {
+    await fc.assert(fc.property(groups, members => {
       const result = ASSIGNORS.uniform(members)
       members.forEach(({ topics }, index) => {
         const richer = result.filter(own => own.length >= result[index]!.length + 2).flat()
@@ -218,8 +218,8 @@ describe('a group of the consumer protocol', () => {
     { maxLength: 120, size: 'max' }
   )
 
-  it('never has two owners of a partition, and reaches its target once it is quiet, whatever is lost, late or repeated', () => {
-    fc.assert(
+  it('never has two owners of a partition, and reaches its target once it is quiet, whatever is lost, late or repeated', async () => {
+    await fc.assert(
       fc.property(fc.constantFrom<AssignorName>('uniform', 'range'), histories, (assignor, history) => {
         const world = new World(assignor)
         for (const [action, index, choice] of history) {

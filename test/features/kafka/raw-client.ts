@@ -169,7 +169,7 @@ export class RawClient {
         reject(new Error('The connection was closed'))
       })
     })
-    socket.on('data', chunk => {
+    socket.on('data', (chunk: Buffer) => {
       received = Buffer.concat([received, chunk])
       while (received.length >= 4 && received.length >= 4 + received.readInt32BE()) {
         const end = 4 + received.readInt32BE()

@@ -1,6 +1,6 @@
 /** The parts of share groups that need no cluster, and one run on a real node. */
 import { expect } from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { crc32c } from '../../../src/base/crc32c.js'
 import { heightsOf, runsOf } from '../../../src/chain/heights.js'
 import { Codec } from '../../../src/chain/index.js'
@@ -27,17 +27,17 @@ import type { Session } from '../../../src/features/kafka/session.js'
 const offsets = fc.subarray(upTo(30))
 
 describe('share groups', () => {
-  it('split ranges of offsets like sets', () => {
-    fc.assert(fc.property(offsets, offsets, (some, others) => {
+  it('split ranges of offsets like sets', async () => {
+    await fc.assert(fc.property(offsets, offsets, (some, others) => {
       const { inside, outside } = splitByRuns(runsOf(some), runsOf(others))
       expect([...heightsOf(inside)]).to.deep.equal(some.filter(offset => others.includes(offset)))
       expect([...heightsOf(outside)]).to.deep.equal(some.filter(offset => !others.includes(offset)))
     }))
   })
 
-  it('reduce a batch to the acquired records, with a valid checksum', () => {
+  it('reduce a batch to the acquired records, with a valid checksum', async () => {
     const plain = batchOf(upTo(30).map(offset => `${offset}`.padEnd(100)))
-    fc.assert(fc.property(offsets, fc.constantFrom(Codec.none, Codec.zstd, Codec.lz4), (acquired, codec) => {
+    await fc.assert(fc.property(offsets, fc.constantFrom(Codec.none, Codec.zstd, Codec.lz4), (acquired, codec) => {
       const batches = batchesWithOnly(locateBatches([compressBatches(plain, codec)]), runsOf(acquired))
       expect([...valuesIn(batches)]).to.deep.equal(acquired.map(offset => [offset, `${offset}`]))
       expect(offsetsWithRecords(locateBatches(batches))).to.deep.equal(runsOf(acquired))

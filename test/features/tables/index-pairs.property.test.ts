@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { encodeRecord, FrameBuilder, fromText } from '../../../src/chain/index.js'
 import { headerTerm, keyTerm, matches, RecordTerms } from '../../../src/chain/records/selector.js'
 import {
@@ -43,8 +43,8 @@ function frameOf (records: readonly RecordParts[]): Frame {
 }
 
 describe('the pairs of a key index', () => {
-  it('are the same with and without the addon', () => {
-    fc.assert(
+  it('are the same with and without the addon', async () => {
+    await fc.assert(
       fc.property(recordsWith(20), records => {
         const frames = [frameOf(records)]
         expect(indexPairsOf(frames, SEGMENT, NAMES)).to.deep.equal(pureIndexPairsOf(frames, SEGMENT, NAMES))
@@ -67,8 +67,8 @@ describe('the pairs of a key index', () => {
     }
   })
 
-  it('lead to exactly the records that match a selector, within a range and in both orders', () => {
-    fc.assert(
+  it('lead to exactly the records that match a selector, within a range and in both orders', async () => {
+    await fc.assert(
       fc.property(recordsWith(8), selectors, fc.nat(2), fc.boolean(), (records, selector, from, newestFirst) => {
         const pairs = indexPairsOf([frameOf(records)], SEGMENT, NAMES)
         const to = records.length - 1

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { CompactionError } from '../../../src/base/errors.js'
 import {
   encodeRecord,
@@ -91,7 +91,7 @@ describe('the marking of survivors', () => {
       { maxLength: 12 }
     )
     await fc.assert(
-      fc.asyncProperty(records, records, fc.nat(12), fc.nat(12), async (old, dirty, dropBelow, expiredBefore) => {
+      fc.property(records, records, fc.nat(12), fc.nat(12), async (old, dirty, dropBelow, expiredBefore) => {
         const first = await survivorsOf(await Marks.of(inputOf([], framesOf(old)), PLAN))
         const marks = await Marks.of(inputOf(companionOf(first), framesOf(dirty, old.length)), {
           ...PLAN,

@@ -3,17 +3,16 @@ import { setImmediate as turn } from 'node:timers/promises'
 
 /** the kinds of work that other threads do: the addon's, hashes, signatures, and calls of the file system */
 const THREADED = /^(?:catenary:|HASHREQUEST|SIGNREQUEST|FSREQ|FILEHANDLECLOSEREQ)/
-/** Hooks on promises cost over a quarter of a simulation's CPU time. Node.js 20 ignores this option. */
-const WITHOUT_PROMISES = { trackPromises: false }
 
 /** Tracks work in other threads, such as the hashing of large frames, so that time can wait for it. */
 export class ThreadWork {
   readonly #running = new Set<number>()
   #onIdle = (): void => {}
   readonly #hook = createHook({
-    ...WITHOUT_PROMISES,
+    // Hooks on promises cost over a quarter of a simulation's CPU time.
+    trackPromises: false,
     init: (id, type, _trigger, resource: { readonly ondone?: unknown }) => {
-      if (type !== 'PROMISE' && THREADED.test(type)) {
+      if (THREADED.test(type)) {
         this.#running.add(id)
       }
       if (type === 'SIGNREQUEST') {

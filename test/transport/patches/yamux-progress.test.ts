@@ -3,7 +3,7 @@ import { multiaddrConnectionPair } from '@libp2p/utils'
 import { expect } from 'chai'
 import { SlowTransfers } from '../../../src/base/slow-transfers.js'
 import { Channel } from '../../../src/protocols/wire/channel.js'
-import { yamuxWithBatchedWindowUpdates } from '../../../src/transport/patches/yamux-with-batched-window-updates.js'
+import { patchedYamux } from '../../../src/transport/patches/patched-yamux.js'
 import { ManualClock } from '../../manual-clock.js'
 import type { Stream } from '@libp2p/interface'
 
@@ -12,8 +12,8 @@ const PIECE_BYTES = 32 * 1024
 describe('a frame of yamux that arrives slowly', () => {
   it('counts as progress before it is complete', async () => {
     const [outbound, inbound] = multiaddrConnectionPair()
-    const dialling = yamuxWithBatchedWindowUpdates({ enableKeepAlive: false })().createStreamMuxer(outbound)
-    const listening = yamuxWithBatchedWindowUpdates({ enableKeepAlive: false })().createStreamMuxer(inbound)
+    const dialling = patchedYamux({ enableKeepAlive: false })().createStreamMuxer(outbound)
+    const listening = patchedYamux({ enableKeepAlive: false })().createStreamMuxer(inbound)
     const opened = new Promise<Stream>(resolve => {
       listening.addEventListener('stream', ({ detail }) => resolve(detail))
     })

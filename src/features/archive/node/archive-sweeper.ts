@@ -8,7 +8,6 @@ import { deletedVersions, lockEndsOf } from '../store/retained.js'
 import { isTemporary } from '../store/object-store.js'
 import { KeyedJob } from '../../../actors/runtime/keyed-job.js'
 import { ArchiveDamagedError } from '../../../base/errors.js'
-import { groupBy } from '../../../base/group-by.js'
 import { isHashId, kindOf } from '../../../chain/index.js'
 import { tieOf } from '../../../placement/rank.js'
 import { policyOf, rankedHolders, sealedBelow } from './archive-runtime.js'
@@ -258,7 +257,7 @@ export class ArchiveSweeper extends KeyedJob<string> {
     const others = listing.others.filter(({ version }) => version == null)
     const known = objects.filter(({ version }) => version == null)
     const ownObjects = await this.own(stream, known)
-    const own = groupBy(ownObjects, ({ number }) => number)
+    const own = Map.groupBy(ownObjects, ({ number }) => number)
     // A node that no longer has the stream doesn't learn of its trims, and would report trimmed segments as missing.
     const isCurrent = shards.tail(stream) != null || shards.hasLockedEnd(stream)
     let rechecks = LISTINGS_MAX

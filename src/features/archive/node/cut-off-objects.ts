@@ -6,7 +6,6 @@
 import { ArchivedSegment, unlessDamaged } from '../store/archived-segment.js'
 import { listSealPages, listStream, parseSegmentObject, sealNameOf, timeOfObjectId } from '../store/layout.js'
 import { readSealPage } from '../store/seal-pages.js'
-import { groupBy } from '../../../base/group-by.js'
 import { inParallel } from '../../../base/in-parallel.js'
 import { decodeGenesis } from '../../../chain/index.js'
 import { sealedBelow } from './archive-runtime.js'
@@ -172,7 +171,7 @@ export class CutOffObjects {
       return whole == null || this.#runtime.catalog.isPurged(whole) ? stream : whole
     }
 
-    return groupBy([...unnamed.keys()].filter(stream => this.isLost(stream)), wholeOf)
+    return Map.groupBy([...unnamed.keys()].filter(stream => this.isLost(stream)), wholeOf)
   }
 
   async #findUnnamed (signal: AbortSignal): Promise<Map<StreamId, StreamId | undefined>> {

@@ -7,7 +7,6 @@ import { ARCHIVE_PLACE, describeCutOff, NAMED_MAX, saveCheck } from './archive-e
 import { ObjectLocks } from './object-locks.js'
 import { describeRetained } from '../../../actors/maintenance/data-place.js'
 import { KeyedJob } from '../../../actors/runtime/keyed-job.js'
-import { groupBy } from '../../../base/group-by.js'
 import { kindOf } from '../../../chain/index.js'
 import { partOf } from '../../../cluster/state/catalog-state.js'
 import { members } from '../../../cluster/state/members.js'
@@ -76,7 +75,7 @@ export class LostHistory extends KeyedJob<StreamId> implements DataPlace {
   async entries (): Promise<PlaceEntry[]> {
     const unclean = await this.due()
     const found = unclean.flatMap(stream => this.#found.get(stream) ?? [])
-    const undiscarded = groupBy(found.flatMap(one => [...one.undiscarded]), ([stream]) => stream)
+    const undiscarded = Map.groupBy(found.flatMap(one => [...one.undiscarded]), ([stream]) => stream)
     const lines = [...undiscarded].slice(0, NAMED_MAX).map(([stream, counts]) =>
       this.#describeObjects(stream, counts.reduce((sum, [, count]) => sum + count, 0))
     )

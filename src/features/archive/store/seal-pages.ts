@@ -4,7 +4,6 @@
  * last page is replaced by longer ones until it is full.
  */
 import { ArchiveDamagedError, CatenaryError, InvariantError } from '../../../base/errors.js'
-import { groupBy } from '../../../base/group-by.js'
 import { bytesEqual, decodeSeals, encodeSeals, hashToId, namedBySeal } from '../../../chain/index.js'
 import { listSealPages, newestFirst, newObjectId, sealPageKeyOf } from './layout.js'
 import type { Clock } from '../../../base/clock.js'
@@ -88,7 +87,7 @@ export async function* readSealPages (
   options: ForkOptions = {}
 ): AsyncGenerator<CertifiedSeal[], void, undefined> {
   const listed = async (): Promise<Map<number, SealPage[]>> =>
-    groupBy(await listSealPages(store, from.stream, options), ({ first }) => first)
+    Map.groupBy(await listSealPages(store, from.stream, options), ({ first }) => first)
   let pages = await listed()
   let { segment, number } = from
   const choose = async (): Promise<{ seals: CertifiedSeal[], isComplete: boolean }> => {
@@ -143,7 +142,7 @@ export async function* readSealPages (
  */
 export async function writeSealPages (store: ObjectStore, options: WriteSealPagesOptions): Promise<void> {
   const { stream, before, clock, signal } = options
-  const pages = groupBy(await listSealPages(store, stream, { signal }), ({ first }) => first)
+  const pages = Map.groupBy(await listSealPages(store, stream, { signal }), ({ first }) => first)
 
   for (let first = 0; first < before; first += PAGE_SEALS) {
     const count = Math.min(PAGE_SEALS, before - first)

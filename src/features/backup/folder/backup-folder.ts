@@ -11,7 +11,6 @@ import { urlOf } from '../../archive/store/store-url.js'
 import { retry } from '../../../base/retry.js'
 import { systemClock } from '../../../base/clock.js'
 import { ArchiveUnavailableError, InvalidArgumentError, InvalidBackupError } from '../../../base/errors.js'
-import { groupBy } from '../../../base/group-by.js'
 import { inParallel } from '../../../base/in-parallel.js'
 import {
   bytesEqual,
@@ -186,8 +185,8 @@ export class BackupFolder {
       manifests.unshift(await this.manifest(run))
     }
     await this.remove(older.filter(run => !awaited.has(run)).map(run => ({ key: runKeyOf(run) })))
-    const needed = groupBy(manifests.flatMap(({ catalog, streams }) => [catalog, ...streams]), ({ id }) => id)
-    const keysByStream = groupBy(await this.keys('streams/'), key => key.split('/')[1]!)
+    const needed = Map.groupBy(manifests.flatMap(({ catalog, streams }) => [catalog, ...streams]), ({ id }) => id)
+    const keysByStream = Map.groupBy(await this.keys('streams/'), key => key.split('/')[1]!)
     const stored = [...keysByStream].filter(([id]) => isHashId(id) && (needed.has(id) || !continued.has(id)))
     const unneeded = await inParallel(
       stored,

@@ -1,7 +1,6 @@
 /** The deleted files of a backup of which its bucket still keeps versions, usually because of an object lock. */
 import { streamPrefix } from '../../archive/store/layout.js'
 import { deletedVersions, lockEndsOf } from '../../archive/store/retained.js'
-import { groupBy } from '../../../base/group-by.js'
 import { inParallel } from '../../../base/in-parallel.js'
 import type { ListedObject, ObjectStore } from '../../archive/store/object-store.js'
 import type { StreamId } from '../../../chain/index.js'
@@ -28,15 +27,19 @@ export async function removeRetained (store: ObjectStore, only?: StreamId): Prom
   }
   const versions = deletedVersions(listed).sort((a, b) => a.modifiedMs - b.modifiedMs)
   const retained = new Map<StreamId, readonly ListedObject[]>()
-  await inParallel([...groupBy(versions, ({ key }) => key.split('/')[1]!)], STREAMS_AT_ONCE, async ([stream, own]) => {
-    // Locks end in the order of the uploads, so the first refusal saves the requests for all later files.
-    for (const [index, { key }] of own.entries()) {
-      if (await store.remove(key) === 'retained') {
-        retained.set(stream, own.slice(index))
-        return
+  await inParallel(
+    [...Map.groupBy(versions, ({ key }) => key.split('/')[1]!)],
+    STREAMS_AT_ONCE,
+    async ([stream, own]) => {
+      // Locks end in the order of the uploads, so the first refusal saves the requests for all later files.
+      for (const [index, { key }] of own.entries()) {
+        if (await store.remove(key) === 'retained') {
+          retained.set(stream, own.slice(index))
+          return
+        }
       }
     }
-  })
+  )
 
   return retained
 }

@@ -5,7 +5,6 @@
  */
 import { listStream, sealNameOf, streamPrefix } from '../../archive/store/layout.js'
 import { isTemporary } from '../../archive/store/object-store.js'
-import { groupBy } from '../../../base/group-by.js'
 import { idToHash } from '../../../chain/index.js'
 import type { Listing, SegmentObject } from '../../archive/store/layout.js'
 import type { ListedObject, ObjectStore } from '../../archive/store/object-store.js'
@@ -43,7 +42,7 @@ export class StreamFiles {
   private constructor (stream: StreamId, { objects, others }: Listing) {
     this.stream = stream
     this.objects = objects
-    this.#objectsByNumber = groupBy(objects, ({ number }) => number)
+    this.#objectsByNumber = Map.groupBy(objects, ({ number }) => number)
     const prefix = streamPrefix(stream)
     for (const listed of others) {
       const name = listed.key.slice(prefix.length)

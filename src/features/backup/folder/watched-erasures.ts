@@ -8,7 +8,6 @@ import { timeOfObjectId } from '../../archive/store/layout.js'
 import { lockEndsOf } from '../../archive/store/retained.js'
 import { systemClock } from '../../../base/clock.js'
 import { InvalidBackupError } from '../../../base/errors.js'
-import { groupBy } from '../../../base/group-by.js'
 import { inParallel } from '../../../base/in-parallel.js'
 import { fromText, toText } from '../../../chain/index.js'
 import { partOf } from '../../../cluster/state/catalog-state.js'
@@ -61,7 +60,7 @@ export async function watchErasures (
 /** Returns for each stream the height in the catalog from which its erasures may still wait for older runs. */
 export async function unsettledSince (folder: BackupFolder): Promise<Map<StreamId, Height>> {
   const unsettled = (await readWatched(folder)).filter(({ cleanAt }) => cleanAt == null)
-  const byStream = groupBy(unsettled, ({ stream }) => stream)
+  const byStream = Map.groupBy(unsettled, ({ stream }) => stream)
 
   return new Map([...byStream].map(([stream, own]) => [stream, firstDueOf(own)]))
 }
@@ -111,7 +110,7 @@ export async function retainedErasures (
   const finder = new VersionFinder(folder, existing)
   const stillWatched: WatchedErasures[] = []
   const left: LeftInBackup[] = []
-  for (const [stream, own] of groupBy(watched, ({ stream }) => stream)) {
+  for (const [stream, own] of Map.groupBy(watched, ({ stream }) => stream)) {
     const versions = await finder.versionsOf(stream, own.flatMap(({ files }) => files))
     const waiting = own.filter(one => versions.length > 0 && mayHaveData(versions[0]!, one))
     stillWatched.push(...own.filter(one => waitsForRuns(one) || waiting.includes(one)))

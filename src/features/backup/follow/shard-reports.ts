@@ -1,5 +1,4 @@
 import { majority } from '../../../chain/index.js'
-import { groupBy } from '../../../base/group-by.js'
 import type { DescribedSegment, Height, StreamId } from '../../../chain/index.js'
 import type { ClientContext } from '../../../client/client-context.js'
 import type { ShardStatus } from '../../../protocols/admin/service.js'
@@ -25,7 +24,7 @@ export class ShardReports {
     await Promise.allSettled(peers.map(async peer => {
       const { shards } = await router.ask(peer, status, signal, LIGHT_PATIENCE_MS)
       const open = shards.filter(({ state }) => state === 'opened')
-      reports.#byPeer.set(peer.peerId, groupBy(open, ({ stream }) => stream))
+      reports.#byPeer.set(peer.peerId, Map.groupBy(open, ({ stream }) => stream))
     }))
     signal.throwIfAborted()
 

@@ -1,5 +1,4 @@
 /** Reading an archive or a backup without a cluster. */
-import '../../../base/polyfill.js'
 
 export { openArchive } from './open-archive.js'
 export type { Archive, ArchivedStreamSummary, OpenArchiveOptions } from './open-archive.js'

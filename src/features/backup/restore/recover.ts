@@ -1,6 +1,5 @@
 /** Carries out a plan: first makes every stream writable, and then gives the nodes the older segments. */
 import { ArchiveDamagedError, InvalidBackupError } from '../../../base/errors.js'
-import { groupBy } from '../../../base/group-by.js'
 import { onlyGiven } from '../../../base/undefined-options.js'
 import { fromBase64, kindOf } from '../../../chain/index.js'
 import { partOf } from '../../../cluster/state/catalog-state.js'
@@ -29,7 +28,7 @@ export async function recoverStage (
   restoring: Restoring,
   { steps, changes }: StagePlan
 ): Promise<{ readonly writable: WritableStep[], readonly skipped: SkippedStream[] }> {
-  const wholes = [...groupBy(changes, ({ partOf }) => partOf)].map(([name, parts]) => ({ name, parts }))
+  const wholes = [...Map.groupBy(changes, ({ partOf }) => partOf)].map(([name, parts]) => ({ name, parts }))
   const { skipped: unrecorded } = await tryEach(restoring, wholes, async ({ parts }) => {
     await recordChanges(restoring, parts)
   })

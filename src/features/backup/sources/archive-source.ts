@@ -6,7 +6,6 @@ import { ArchivedSegment, unlessDamaged } from '../../archive/store/archived-seg
 import { listSegment, listStream, sealNameOf } from '../../archive/store/layout.js'
 import { prevails, readSealPages } from '../../archive/store/seal-pages.js'
 import { ArchiveDamagedError, CatenaryError, UpgradeNeededError } from '../../../base/errors.js'
-import { groupBy } from '../../../base/group-by.js'
 import { firstSegment, hashToId, namedBySeal, restOfFrame, verifySeal } from '../../../chain/index.js'
 import { without } from '../../../chain/heights.js'
 import { endOf, handedOver } from './segment-end.js'
@@ -115,7 +114,7 @@ export class ArchiveSource implements RecoverySource {
   async list (): Promise<void> {
     const { store, signal } = this.#options
     const { objects, pages } = await listStream(store, this.#first.stream, { signal })
-    this.#objects = groupBy(objects, ({ number }) => number)
+    this.#objects = Map.groupBy(objects, ({ number }) => number)
     this.#verifiedBelow = pages.reduce((most, { first, count }) => Math.max(most, first + count), 0)
   }
 

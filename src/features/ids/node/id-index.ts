@@ -4,7 +4,6 @@
  * node has been master, and is thrown away after any election.
  */
 import { BusyError, NotMasterError, TrimmedError } from '../../../base/errors.js'
-import { groupBy } from '../../../base/group-by.js'
 import { SingleFlight } from '../../../base/single-flight.js'
 import {
   authorOf,
@@ -187,7 +186,7 @@ export class IdIndex {
       await this.#committedEnd()
     }
 
-    const candidates = groupBy(hits, ({ height }) => height)
+    const candidates = Map.groupBy(hits, ({ height }) => height)
     const search: IdSearch = { candidates, found: new Map(), indexedHeaders, hashBytes: 0 }
     const untilMs = clock.nowMs() + SEARCH_MS
     for (const height of search.candidates.keys()) {

@@ -3,7 +3,6 @@
  * continues the stream on those nodes, and they copy its earlier segments. A move is listed as in progress until the
  * nodes have all segments.
  */
-import { groupBy } from '../../../base/group-by.js'
 import { inParallel } from '../../../base/in-parallel.js'
 import { idToHash, namedBySeal, SHARDS_MAX } from '../../../chain/index.js'
 import { activeMembers, areOnSameNodes } from '../../../placement/holders.js'
@@ -312,7 +311,7 @@ export class Reassignments {
     await this.reached.record(assigned.map(({ named }) => named))
 
     return {
-      topics: [...groupBy(moving, ({ name }) => name)].map(([name, ofTopic]) => ({
+      topics: [...Map.groupBy(moving, ({ name }) => name)].map(([name, ofTopic]) => ({
         name,
         partitions: ofTopic.map(({ partition }) => partition)
       }))

@@ -1,5 +1,4 @@
 /** Computes which member of a group of the consumer protocol should own each partition. */
-import { groupBy } from '../../../base/group-by.js'
 
 /** A topic's id, a colon, and the number of one of its partitions. */
 export type Partition = string
@@ -51,7 +50,7 @@ interface Pool {
 }
 
 function poolsOf (subscribers: readonly Subscriber[]): Pool[] {
-  const lists = [...groupBy(subscribers.keys(), index => subscribers[index]!.topics)]
+  const lists = [...Map.groupBy(subscribers.keys(), index => subscribers[index]!.topics)]
   const listsOfTopic = new Map<string, { readonly topic: Topic, readonly lists: number[] }>()
   lists.forEach(([topics], list) => {
     for (const topic of topics) {
@@ -61,7 +60,7 @@ function poolsOf (subscribers: readonly Subscriber[]): Pool[] {
     }
   })
 
-  return Array.from(groupBy(listsOfTopic.values(), entry => entry.lists.join()).values(), entries => ({
+  return Array.from(Map.groupBy(listsOfTopic.values(), entry => entry.lists.join()).values(), entries => ({
     members: entries[0]!.lists.flatMap(list => lists[list]![1]),
     topics: entries.map(({ topic }) => topic)
   }))

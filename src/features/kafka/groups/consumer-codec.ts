@@ -1,5 +1,4 @@
 /** How a member of a group of the consumer protocol is stored, and how its partitions are listed. */
-import { groupBy } from '../../../base/group-by.js'
 import { isAssignorName, partitionId, splitPartitionId } from './assignors.js'
 import { SEPARATOR } from './offset-codec.js'
 import { KafkaConsumer } from './pb/kafka-group.pb.js'
@@ -17,7 +16,7 @@ export function memberKey (group: string, member: string): string {
 /** Groups partitions by topic. Within each topic, the partition numbers are sorted in ascending order. */
 export function byTopic (partitions: Iterable<Partition>): Array<{ topicId: string, partitions: number[] }> {
   return Array.from(
-    groupBy(Array.from(partitions, splitPartitionId), ([topicId]) => topicId),
+    Map.groupBy(Array.from(partitions, splitPartitionId), ([topicId]) => topicId),
     ([topicId, split]) => ({ topicId, partitions: split.map(([, index]) => index).sort((a, b) => a - b) })
   )
 }

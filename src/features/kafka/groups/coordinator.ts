@@ -1,6 +1,5 @@
 /** Coordinates the groups whose state is in one stream, as long as this node is the stream's master. */
 import { onAbort } from '../../../base/abort.js'
-import { groupBy } from '../../../base/group-by.js'
 import { KAFKA, KafkaError } from '../wire/errors.js'
 import { ConnectionRule } from '../transactions/connection-rule.js'
 import { commitError, emptyGroup, nextTickMs, step } from './classic.js'
@@ -105,7 +104,7 @@ export class Coordinator {
     }
     this.pending = new PendingOffsets({ inquire, write, charges: this.#charges, clock })
     this.consumers = this.#consumerGroups(topics)
-    const members = groupBy(
+    const members = Map.groupBy(
       [...log.entries()].filter(([key]) => key.split(SEPARATOR)[1] === MEMBER),
       ([key]) => key.split(SEPARATOR)[0]
     )

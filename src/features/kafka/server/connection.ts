@@ -181,7 +181,7 @@ export class Connection {
     })
     socket.allowHalfOpen = true // a client that has closed only its half still gets its responses
     socket.setNoDelay(true)
-    socket.on('data', chunk => {
+    socket.on('data', (chunk: Buffer) => {
       this.#received.add(chunk)
       this.#receive()
     })

@@ -1,7 +1,6 @@
 /** Makes a partition's leader the one member of a native group: it leases records ahead, and reports their results. */
 import { withDeadline } from '../../../base/deadline.js'
 import { DeadlineError } from '../../../base/errors.js'
-import { groupBy } from '../../../base/group-by.js'
 import { countOf, joined, without } from '../../../chain/heights.js'
 import { SETTLED_MAX } from '../../../chain/pb/options.pb.js'
 import { CoordinatorLink } from '../../groups/client/coordinator-link.js'
@@ -200,7 +199,7 @@ export class LeaderLink implements LinkedMember {
   async #report (parts: readonly Part[], how: Settlement, reason: string): Promise<void> {
     const delayMs = how === 'failed' ? 0 : undefined
     for (let at = 0; at < parts.length; at += SETTLED_MAX) {
-      const byLease = groupBy(parts.slice(at, at + SETTLED_MAX), ({ lease }) => lease.lease)
+      const byLease = Map.groupBy(parts.slice(at, at + SETTLED_MAX), ({ lease }) => lease.lease)
       const leases = Array.from(byLease, ([lease, own]) => ({ lease, runs: joined(own), how, delayMs, reason }))
       this.credit = this.#wantedCredit()
       const askedMs = this.#runtime.clock.nowMs()

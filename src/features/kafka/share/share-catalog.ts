@@ -1,5 +1,4 @@
 /** Finds share groups in the catalog. The share group `ID` has the native group `share.ID` on each of its topics. */
-import { groupBy } from '../../../base/group-by.js'
 import {
   fromText,
   groupStreamName,
@@ -104,8 +103,8 @@ function indexOf (catalog: Catalog): ShareIndex {
   }
   const index = {
     end: catalog.end,
-    byGroup: groupBy(pairs, ({ group }) => group),
-    byTopic: groupBy(pairs, ({ topic }) => topic),
+    byGroup: Map.groupBy(pairs, ({ group }) => group),
+    byTopic: Map.groupBy(pairs, ({ topic }) => topic),
     copiers
   }
   indexes.set(catalog, index)

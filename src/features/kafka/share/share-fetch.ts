@@ -1,7 +1,6 @@
 /** Answers ShareFetch and ShareAcknowledge on the leaders of partitions. */
 import { withDeadline } from '../../../base/deadline.js'
 import { BusyError } from '../../../base/errors.js'
-import { groupBy } from '../../../base/group-by.js'
 import { countOf } from '../../../chain/heights.js'
 import { NAME_LENGTH_MAX } from '../groups/group-lookup.js'
 import { allowedPartition, awaitPartitions } from '../topics/topic-access.js'
@@ -104,7 +103,7 @@ export class ShareFetch {
    */
   async #admit ({ groupId, memberId, topics }: Request, session: Session): Promise<NamedPartition[]> {
     const all = topics.flatMap(({ topicId, partitions }) => partitions.map(partition => ({ topicId, ...partition })))
-    const named = Array.from(groupBy(all, partitionKey).values(), same => ({
+    const named = Array.from(Map.groupBy(all, partitionKey).values(), same => ({
       topicId: same[0]!.topicId,
       partitionIndex: same[0]!.partitionIndex,
       batches: same.flatMap(({ acknowledgementBatches }) => acknowledgementBatches)
@@ -189,7 +188,7 @@ export class ShareFetch {
   #responseOf ({ group }: ShareSession, results: readonly SharedResult[]): ResponseOf<'ShareFetch'> {
     return {
       acquisitionLockTimeoutMs: shareSettingsOf(this.#runtime.catalog, group).lockMs,
-      responses: Array.from(groupBy(results, ({ topicId }) => topicId), ([topicId, ofTopic]) => ({
+      responses: Array.from(Map.groupBy(results, ({ topicId }) => topicId), ([topicId, ofTopic]) => ({
         topicId,
         partitions: ofTopic.map(({ topicId: _, ...result }) => ({ ...result, currentLeader: UNKNOWN_LEADER }))
       }))

@@ -2,7 +2,6 @@
  * The members of one coordinator's share groups. They are only in memory, because no record's state depends on them.
  * When another node becomes the coordinator, the members join again.
  */
-import { groupBy } from '../../../base/group-by.js'
 import { payerOf } from '../groups/key-charges.js'
 import { SEPARATOR } from '../groups/offset-codec.js'
 import { KAFKA, KafkaError } from '../wire/errors.js'
@@ -127,7 +126,7 @@ export class ShareMembers {
    */
   assign (groupId: string, member: ShareMember, topics: ReadonlyArray<Omit<TopicShare, 'first' | 'step'>>): boolean {
     const group = this.#groups.get(groupId)!
-    group.subscribers ??= groupBy(
+    group.subscribers ??= Map.groupBy(
       [...group.members.values()].flatMap(({ id, topics }) => topics.map(topic => ({ id, topic }))),
       ({ topic }) => topic
     )

@@ -2,7 +2,6 @@
 import { RESOURCE_TYPES, scopeOf, whyNotAcl } from '../../../access/acls.js'
 import { ALL, covers } from '../../../access/rules.js'
 import { ANONYMOUS_NAME, USER_PREFIX, userNameIn } from '../../../access/users.js'
-import { groupBy } from '../../../base/group-by.js'
 import { isPeerId } from '../../../chain/index.js'
 import { adminFailure, KAFKA, KafkaError } from '../wire/errors.js'
 import { Delegation } from './delegation.js'
@@ -51,7 +50,7 @@ export class AclAdmin {
       checkFilter(filter)
       const found = this.#matching(filter, delegation)
       return {
-        resources: Array.from(groupBy(found, acl => `${acl.resourceType} ${acl.pattern}`).values(), same => {
+        resources: Array.from(Map.groupBy(found, acl => `${acl.resourceType} ${acl.pattern}`).values(), same => {
           const bindings = same.map(bindingOf)
           const { resourceType, resourceName, patternType } = bindings[0]!
           const acls = bindings.map(({ principal, host, operation, permissionType }) => ({

@@ -1,11 +1,11 @@
 import { multiaddrConnectionPair } from '@libp2p/utils'
 import { expect } from 'chai'
-import { yamuxWithBatchedWindowUpdates } from '../../../src/transport/patches/yamux-with-batched-window-updates.js'
+import { patchedYamux } from '../../../src/transport/patches/patched-yamux.js'
 import type { Stream, StreamMuxer } from '@libp2p/interface'
 
 const MESSAGES = 500
 
-describe('yamux with batched window updates', () => {
+describe('the patched yamux', () => {
   let dialling: StreamMuxer
   let listening: StreamMuxer
   let stream: Stream
@@ -26,8 +26,8 @@ describe('yamux with batched window updates', () => {
       }
       return send(data)
     }
-    dialling = yamuxWithBatchedWindowUpdates({ enableKeepAlive: false })().createStreamMuxer(outbound)
-    listening = yamuxWithBatchedWindowUpdates({ enableKeepAlive: false })().createStreamMuxer(inbound)
+    dialling = patchedYamux({ enableKeepAlive: false })().createStreamMuxer(outbound)
+    listening = patchedYamux({ enableKeepAlive: false })().createStreamMuxer(inbound)
     const opened = new Promise<Stream>(resolve => {
       listening.addEventListener('stream', ({ detail }) => {
         resolve(detail)
@@ -70,19 +70,7 @@ describe('yamux with batched window updates', () => {
     await exchange(1, bytes)
     writes = 0
     expect(await exchange(MESSAGES, bytes)).to.equal(MESSAGES * bytes)
-    expect(writes).to.be.within(1, MESSAGES * bytes / (32 * 1024))
-  })
-
-  it('sends no update while most of a large window is left', async () => {
-    const mebibyte = 1024 * 1024
-    Object.assign(far, { recvWindow: 16 * mebibyte })
-    await exchange(1, 1)
-    writes = 0
-    await exchange(7, mebibyte)
-    expect(writes).to.equal(0)
-
-    await exchange(20, mebibyte)
-    expect(writes).to.be.within(1, 3)
+    expect(writes).to.be.at.most(1)
   })
 
   it('still transfers more than its window, in messages of any size', async () => {

@@ -63,7 +63,7 @@ async function readClientCa (file: string): Promise<string> {
 
 /**
  * Returns a CA in the form in which OpenSSL ends a chain at it, even if it is an intermediate CA. A TLS server of
- * Node.js 20 ignores `allowPartialTrustChain`, which would have the same effect.
+ * Node.js 26 ignores `allowPartialTrustChain`, which would have the same effect.
  */
 function asTrusted ({ raw }: X509Certificate): string {
   const lines = Buffer.concat([raw, TRUSTED_FOR_CLIENTS]).toString('base64').replaceAll(/.{1,64}/g, '$&\n')

@@ -47,7 +47,15 @@ async function inBareRealm (script: string): Promise<string> {
   return await new Promise(resolve => {
     runInContext(
       script,
-      createContext({ crypto: globalThis.crypto, performance, TextEncoder, TextDecoder, tell: resolve })
+      createContext({
+        crypto: globalThis.crypto,
+        performance,
+        DOMException,
+        EventTarget,
+        TextEncoder,
+        TextDecoder,
+        tell: resolve
+      })
     )
   })
 }

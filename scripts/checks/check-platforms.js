@@ -33,8 +33,9 @@ const missing = [
   chosen.includes('wine') && wineVersion() < WINE_MIN &&
   `Wine ${WINE_MIN} or later: apt-get install wine wine64, from Debian 13 on`,
   chosen.includes('qemu') && !runs('qemu-aarch64', '--version') && 'qemu: apt-get install qemu-user',
-  chosen.includes('qemu') && !existsSync(join(ARM64_LIBRARIES, 'lib/libstdc++.so.6')) &&
-  'libraries for arm64: apt-get install libstdc++6-arm64-cross'
+  chosen.includes('qemu') &&
+  !['libatomic.so.1', 'libstdc++.so.6'].every(name => existsSync(join(ARM64_LIBRARIES, 'lib', name))) &&
+  'libraries for arm64: apt-get install libatomic1-arm64-cross libstdc++6-arm64-cross'
 ].filter(Boolean)
 if (missing.length > 0) {
   console.error(missing.map(tool => `missing ${tool}`).join('\n'))

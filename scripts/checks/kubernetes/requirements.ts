@@ -45,7 +45,7 @@ export async function installTools (cache: string): Promise<string> {
   const commands = {
     tools: (folder: string) => ['micromamba', 'create', '--yes', '--prefix', folder, '-c', 'conda-forge', ...TOOLS],
     node: (folder: string) => ['npm', 'install', '--prefix', folder, '--ignore-scripts', '--no-audit', ...NODE],
-    debian: (folder: string) => ['debootstrap', '--variant=minbase', 'bookworm', folder]
+    debian: (folder: string) => ['debootstrap', '--variant=minbase', '--include=libatomic1', 'trixie', folder]
   }
 
   await mkdir(cache, { recursive: true })

@@ -91,9 +91,8 @@ export function describeRisks (counts: readonly CopyCount[]): string[] {
     ...unrestored.length === 0 ? [] : [describeUnrestored(unrestored)],
     ...short.length === 0 ? [] : [describeShort(short)]
   ]
-  for (
-    const ofZone of Map.groupBy(lopsided, count => JSON.stringify([count.zoneMajority, mayBeHalf(count)])).values()
-  ) {
+  const byZone = Map.groupBy(lopsided, count => JSON.stringify([count.zoneMajority, mayBeHalf(count)]))
+  for (const ofZone of byZone.values()) {
     paragraphs.push(describeMajority(ofZone))
   }
 

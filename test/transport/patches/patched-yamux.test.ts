@@ -70,7 +70,7 @@ describe('the patched yamux', () => {
     await exchange(1, bytes)
     writes = 0
     expect(await exchange(MESSAGES, bytes)).to.equal(MESSAGES * bytes)
-    expect(writes).to.be.at.most(1)
+    expect(writes).to.equal(0)
   })
 
   it('still transfers more than its window, in messages of any size', async () => {

@@ -27,19 +27,16 @@ export async function removeRetained (store: ObjectStore, only?: StreamId): Prom
   }
   const versions = deletedVersions(listed).sort((a, b) => a.modifiedMs - b.modifiedMs)
   const retained = new Map<StreamId, readonly ListedObject[]>()
-  await inParallel(
-    [...Map.groupBy(versions, ({ key }) => key.split('/')[1]!)],
-    STREAMS_AT_ONCE,
-    async ([stream, own]) => {
-      // Locks end in the order of the uploads, so the first refusal saves the requests for all later files.
-      for (const [index, { key }] of own.entries()) {
-        if (await store.remove(key) === 'retained') {
-          retained.set(stream, own.slice(index))
-          return
-        }
+  const byStream = Map.groupBy(versions, ({ key }) => key.split('/')[1]!)
+  await inParallel([...byStream], STREAMS_AT_ONCE, async ([stream, own]) => {
+    // Locks end in the order of the uploads, so the first refusal saves the requests for all later files.
+    for (const [index, { key }] of own.entries()) {
+      if (await store.remove(key) === 'retained') {
+        retained.set(stream, own.slice(index))
+        return
       }
     }
-  )
+  })
 
   return retained
 }

@@ -69,7 +69,7 @@ export class ErasureReporter {
 
     return {
       stream,
-      name: catalog.isPurged(stream) ? purgedPartitionsOf(catalog.allStreams, stream)[0]! : this.#wholeNameOf(stream),
+      name: this.#titleOf(stream),
       reference,
       asOf,
       places: limited(places),
@@ -126,6 +126,18 @@ export class ErasureReporter {
     const only = isSelective && erasures.length <= LEFT_MAX ? erasures.map(({ height }) => height) : []
 
     return { kind, name, state, detail, until, isOwn, since, only }
+  }
+
+  /** The statement of a removed stream has no genesis, so only this text shows which partitions belong together. */
+  #titleOf (stream: StreamId): string {
+    const { catalog } = this.#options
+    const named = catalog.byStream(stream)
+    if (named == null) {
+      return purgedPartitionsOf(catalog.allStreams, stream)[0]!
+    }
+    const name = this.#wholeNameOf(stream)
+
+    return named.purgeAt == null ? name : `${name} (${named.genesis.partitionOf ?? stream})`
   }
 
   #wholeNameOf (stream: StreamId): string {

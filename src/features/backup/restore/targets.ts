@@ -118,6 +118,11 @@ export class TargetFinder {
     const parts = await this.#purgedParts(name, runs)
     const returning = new Set(parts.map(({ stream }) => stream))
     const later = partOf(this.#state, streams).purgedPartitions.get(id) ?? []
+    // A run only has the names of the parts that it lacks, and an earlier stream may have had these names too.
+    const partitions = parts.filter(part => part.name !== name && parentOf(part.name) == null)
+    if (partitions.some(({ stream }) => !later.includes(stream))) {
+      return `run ${runs.chosen.run} has partitions that the cluster doesn't know as those of ${id}. Choose another run`
+    }
 
     return later.every(stream => returning.has(stream)) ? parts : describeLackingPartitions(name)
   }

@@ -1,11 +1,17 @@
 /** A purge, a removal or a restore must not take a partition or its results out of the report of an erasure. */
-import { mkdtemp, rm } from 'node:fs/promises'
+import { mkdtemp, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
+import { StreamUnavailableError } from '../../src/base/errors.js'
+import { idToHash } from '../../src/chain/index.js'
+import { lackingPartitions, readErasureFile } from '../../src/chain/proofs/erasure-file.js'
 import { Recoverer } from '../../src/client/admin/recover.js'
+import { RunCopier } from '../../src/features/backup/copy/run-copier.js'
 import { backup, restore } from '../../src/features/backup/index.js'
 import { TargetSearch } from '../../src/features/pipelines/node/target-search.js'
+import { NOTHING_SEARCHED } from '../../src/protocols/admin/nothing-searched.js'
+import { verifySignature } from '../../src/transport/signatures.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { mountStore } from '../cluster/memory-directory.js'
 import { runCommand } from '../cluster/run-command.js'
@@ -18,6 +24,11 @@ const BACKUP = '/virtual/purged-sources'
 const SECRET = 'ada@example.com'
 const ADA = { delayMs: 0, reference: 'ada' }
 const RECORDS = { content: 'records', compression: 'none' } as const
+
+/** A run's copier, with a method that is protected. */
+interface OpenCopier {
+  readonly unlessMissing: (name: string, id: string, work: () => Promise<unknown>) => Promise<unknown[]>
+}
 
 describe('an erasure among streams that were purged', () => {
   let cluster: VirtualCluster
@@ -49,6 +60,37 @@ describe('an erasure among streams that were purged', () => {
     expect((await restore(client, BACKUP, { run, streams: [name] })).skipped).to.deep.equal([])
   }
 
+  /** Ends the restore of a purged stream after its first partition has returned. */
+  async function interruptRestore (name: string, run: number): Promise<void> {
+    const undo = patch(
+      Recoverer.prototype,
+      'bringBack',
+      bringBack =>
+        async function (this: Recoverer, ...args: Parameters<Recoverer['bringBack']>) {
+          await bringBack.apply(this, args)
+          throw new Error('killed')
+        }
+    )
+    await failureOf(restore(client, BACKUP, { run, streams: [name] })).finally(undo)
+  }
+
+  /** Makes a run that lacks one partition. */
+  async function backUpWithout (lacked: string): Promise<void> {
+    const fail = async (): Promise<never> => {
+      throw new StreamUnavailableError(lacked, [], ['its nodes are down'])
+    }
+    const undo = patch(
+      RunCopier.prototype as unknown as OpenCopier,
+      'unlessMissing',
+      unlessMissing =>
+        async function (this: OpenCopier, name, id, work) {
+          return await unlessMissing.call(this, name, id, name === lacked ? fail : work)
+        }
+    )
+    const failure = await failureOf(backup(client, BACKUP)).finally(undo)
+    expect(failure.message).to.contain(`has all streams except ${lacked}.`)
+  }
+
   async function setBackToFirstRun (): Promise<void> {
     await purge('orders')
     await restoreRun('orders', 1)
@@ -69,6 +111,13 @@ describe('an erasure among streams that were purged', () => {
   async function eraseById (key: string): Promise<void> {
     const command = ['stream', 'erase', orders.id, '--record-key', key, '--now', '--reference', key]
     expect((await runCommand(cluster, command)).code).to.equal(0)
+  }
+
+  /** Requests Ada's erasure as the command does in a removed stream, but with any delay. */
+  async function requestWithoutSearch (delayMs: number): Promise<void> {
+    const [, , catalog] = client.admin
+    const nothing = { runs: new Uint8Array(0), lastHash: new Uint8Array(0), searchedFrom: NOTHING_SEARCHED }
+    await catalog.command({ erasureRequested: { ...nothing, ...ADA, streamId: idToHash(orders.id), delayMs } })
   }
 
   async function pipeToInvoices (): Promise<Stream> {
@@ -154,16 +203,7 @@ describe('an erasure among streams that were purged', () => {
     expect(await refusal()).to.contain("orders can't return without all partitions")
     expect((await client.listStreams()).map(({ name }) => name)).to.deep.equal(['catalog'])
 
-    const undo = patch(
-      Recoverer.prototype,
-      'bringBack',
-      bringBack =>
-        async function (this: Recoverer, ...args: Parameters<Recoverer['bringBack']>) {
-          await bringBack.apply(this, args)
-          throw new Error('killed')
-        }
-    )
-    await failureOf(restore(client, BACKUP, { run, streams: ['orders'] })).finally(undo)
+    await interruptRestore('orders', run)
     expect(await refusal()).to.contain("orders can't return without all partitions")
 
     await restoreRun('orders', run)
@@ -295,5 +335,125 @@ describe('an erasure among streams that were purged', () => {
 
     expect(await outcome()).to.deep.equal(['in progress', 1])
     expect(await afterLastRun()).to.deep.equal(['done', 0])
+  })
+
+  for (const graceMs of [0, 70_000]) {
+    it(`waits for the backup although an earlier search becomes due after the removal: grace ${graceMs}`, async () => {
+      await orders.append({ key: 'ada', value: SECRET })
+      await backup(client, BACKUP)
+      await orders.eraseKey('bob', { delayMs: 60_000 })
+      await orders.remove({ graceMs })
+      await cluster.sleep(5_000)
+      await eraseById('ada')
+      await cluster.sleep(90_000)
+      await backup(client, BACKUP)
+
+      expect(await outcome()).to.deep.equal(['in progress', 1])
+      expect(await afterLastRun()).to.deep.equal(['done', 0])
+    })
+  }
+
+  it('waits for the backup of a purged target, although an earlier search in it becomes due', async () => {
+    await orders.append({ key: 'ada', value: SECRET })
+    const invoices = await pipeToInvoices()
+    await backup(client, BACKUP)
+    await invoices.eraseKey('bob', { delayMs: 60_000 })
+    await purge('invoices')
+    await orders.eraseKey('ada', ADA)
+    await cluster.sleep(90_000)
+    await backup(client, BACKUP)
+
+    expect(await outcome()).to.deep.equal(['in progress', 1])
+    expect(await afterLastRun()).to.deep.equal(['done', 0])
+  })
+
+  it('ends if its stream is undeleted, and it is repeated while the first request is pending', async () => {
+    await orders.append({ key: 'ada', value: SECRET })
+    await backup(client, BACKUP)
+    await orders.remove()
+    await requestWithoutSearch(60_000)
+    expect((await runCommand(cluster, ['stream', 'undelete', 'orders'])).code).to.equal(0)
+    await eraseById('ada')
+
+    expect(await afterLastRun()).to.deep.equal(['done', 0])
+  })
+
+  it('is refused without a search if its stream is in use', async () => {
+    expect((await failureOf(requestWithoutSearch(0))).message)
+      .to.equal(`Stream ${orders.id} isn't removed, so its erasure needs a search. Repeat the erasure`)
+  })
+
+  it('has to be repeated if records have returned while it was pending, also after another purge', async () => {
+    await orders.append({ key: 'ada', value: SECRET })
+    const { run } = await backup(client, BACKUP)
+    await orders.trim({ before: 'end' })
+    await orders.eraseKey('ada', { ...ADA, delayMs: 60_000 })
+    await purge('orders')
+    await restoreRun('orders', run)
+    await (await client.openStream('orders')).lock()
+    const locked = await backup(client, BACKUP)
+    await purge('orders')
+    await restoreRun('orders', locked.run)
+    expect(await afterLastRun()).to.deep.equal(['your action', 1])
+
+    await eraseById('ada')
+    expect(await afterLastRun()).to.deep.equal(['done', 0])
+  })
+
+  it('is refused while a restore has only brought back some partitions', async () => {
+    await createWide()
+    const invoices = await pipeToInvoices()
+    const { run } = await backup(client, BACKUP)
+    await purge('wide')
+    await interruptRestore('wide', run)
+    expect((await runCommand(cluster, ['stream', 'list', '--json'])).stdout).to.contain(orders.id)
+    expect((await runCommand(cluster, ['stream', 'remove', orders.id, '--grace', '30s'])).code).to.equal(0)
+    const refused = await runCommand(cluster, ['stream', 'erase', orders.id, '--record-key', 'ada', '--now'])
+    expect(refused.code).to.equal(1)
+    expect(refused.stderr).to.contain('a restore has only brought back some partitions of wide')
+
+    await cluster.sleep(40_000)
+    await eraseById('ada')
+    await expectAsksToSearch(invoices)
+  })
+
+  it('reaches a stream that has returned from a run without its first partition', async () => {
+    await appendToNewPartition()
+    await backUpWithout('orders')
+    await purge('orders')
+    await restoreRun('orders', 2)
+    expect((await client.openStream('orders')).partitions).to.have.length(2)
+    await eraseById('ada')
+
+    expect(await afterLastRun()).to.deep.equal(['done', 0])
+  })
+
+  it("isn't held up by a restore that would mix two streams with one name", async () => {
+    await purge('orders')
+    orders = await client.createStream('orders', { ...RECORDS, partitions: 2 })
+    await backUpWithout('orders')
+    await purge('orders')
+    const { skipped } = await restore(client, BACKUP, { run: 2, streams: ['orders'] })
+
+    expect(skipped[0]?.reason).to.contain("run 2 has partitions that the cluster doesn't know")
+    expect((await client.listStreams()).map(({ name }) => name)).to.deep.equal(['catalog'])
+  })
+
+  it("has statements in which a removed stream's partition can't stand in for that of a namesake", async () => {
+    for (let count = 0; count < 2; count++) {
+      await createWide()
+      await orders.remove()
+    }
+    await runCommand(cluster, ['stream', 'erase', 'wide', '--record-key', 'ada', '--now'])
+    const cwd = await mkdtemp(join(tmpdir(), 'catenary-statement-'))
+    try {
+      await runCommand(cluster, ['stream', 'erasures', 'wide', '--statement', 'ada.json'], { cwd })
+      const all = await readErasureFile(await readFile(join(cwd, 'ada.json')), verifySignature)
+
+      expect(lackingPartitions(all)).to.equal(0)
+      expect(lackingPartitions([all[0]!, all[2]!])).to.equal(2)
+    } finally {
+      await rm(cwd, { recursive: true })
+    }
   })
 })

@@ -13,7 +13,7 @@ import { access } from './access.js'
 import { sorted } from './catalog-module.js'
 import { nodeOfPeer } from './cells.js'
 import { members } from './members.js'
-import { addSearch, searches } from './searches.js'
+import { addSearch } from './searches.js'
 import { withStep } from './steps.js'
 import type { CatenaryError } from '../../base/errors.js'
 import type { Run } from '../../chain/heights.js'
@@ -203,7 +203,7 @@ function advanced (target: TargetRecord, context: ApplyContext): TargetRecord {
   if (searchedFrom == null) {
     return searched
   }
-  addSearch(context.part(searches), target.stream, context.height, searchedFrom)
+  addSearch(target.stream, searchedFrom, context)
   const since = Math.min(...witnesses.map(report => report.since))
 
   return { ...searched, passes: withStep(target.passes, context.height, since, Math.min) }

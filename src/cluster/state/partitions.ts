@@ -37,6 +37,14 @@ export function purgedPartitionsOf ({ purgedPartitions }: Streams, stream: Strea
   return [stream]
 }
 
+/** Returns the first partition of a purged stream if it has returned, and some of the later ones haven't. */
+export function partlyReturned ({ byId, purgedPartitions }: Streams, stream: StreamId): NamedStream | undefined {
+  const named = byId.get(stream)
+  const first = named && byId.get(named.genesis.partitionOf ?? stream)
+
+  return first != null && purgedPartitions.has(first.stream) ? first : undefined
+}
+
 /**
  * Returns the number of partitions that applies to a stream, or to the one that a partition belongs to. The genesis of
  * each partition states the count that it was created for, which applies once all of them exist. Returns 0 while the

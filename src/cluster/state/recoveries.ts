@@ -14,6 +14,7 @@ import { access } from './access.js'
 import { sorted } from './catalog-module.js'
 import { lowerArchivedBelow, streams } from './streams.js'
 import { restores } from './restores.js'
+import { partlyReturned } from './partitions.js'
 import { addReturn, returns } from './returns.js'
 import { members } from './members.js'
 import { nodeOfPeer } from './cells.js'
@@ -162,13 +163,10 @@ function checked (part: Recoveries, recovered: StreamRecovered, context: ApplyCo
 }
 
 /** No erasure in a stream would reach the partitions that it has left behind, nor their copies in other streams. */
-function checkAllReturned ({ byId, purgedPartitions }: Streams, stream: StreamId): InvalidArgumentError | undefined {
-  const named = byId.get(stream)
-  const first = named && byId.get(named.genesis.partitionOf ?? stream)
+function checkAllReturned (part: Streams, stream: StreamId): InvalidArgumentError | undefined {
+  const first = partlyReturned(part, stream)
 
-  return first != null && purgedPartitions.has(first.stream)
-    ? new InvalidArgumentError(describeLackingPartitions(first.name))
-    : undefined
+  return first && new InvalidArgumentError(describeLackingPartitions(first.name))
 }
 
 /** Says why a purged stream can't return to a run from before it has got its last partitions. */

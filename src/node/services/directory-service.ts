@@ -420,7 +420,9 @@ export class NodeDirectoryService implements DirectoryService {
 
 /** Returns the error for a stream whose creation needs further entries in the catalog. */
 function unfinished (name: string): StreamUnavailableError {
-  return new StreamUnavailableError(name, [], ['not all of its partitions exist yet. If this lasts, create it again'])
+  const remedy = 'If this lasts, repeat its creation or its restore, or remove it by its id'
+
+  return new StreamUnavailableError(name, [], [`not all of its partitions exist yet. ${remedy}`])
 }
 
 interface KnownMembers {

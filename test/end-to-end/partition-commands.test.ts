@@ -2,9 +2,11 @@ import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'chai'
 import { ClosedError } from '../../src/base/errors.js'
+import { PartitionErasures } from '../../src/client/admin/erasures.js'
 import { eventually } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
 import { runCommand, Sink } from '../cluster/run-command.js'
+import { patch } from '../simulation/patch.js'
 import type { CommandOptions } from '../cluster/run-command.js'
 
 /** With three partitions, `a` is in partition 1, `b` and `d` in 2, and `g` in 0. */
@@ -131,7 +133,14 @@ describe('the commands, for a stream with partitions', () => {
     await fill('people')
     await catenary('stream alter people/2 --no-erasable')
     await catenary('append people --partition 2 --key-separator :', 'a:misplaced\n')
-    const { code, stderr } = await run('stream erase people --record-key a')
+    const refused = await run('stream erase people --record-key a')
+    expect(refused.code).to.equal(1)
+    expect(refused.stderr).to.match(/^catenary: NotErasable/m)
+    expect(await (await (await cluster.connect()).openStream('people')).erasures.list()).to.deep.equal([])
+
+    // A partition may also refuse its request after the check has passed.
+    const undo = patch(PartitionErasures.prototype, 'checkPart', () => async () => {})
+    const { code, stderr } = await run('stream erase people --record-key a').finally(undo)
 
     expect(code).to.equal(1)
     expect(stderr).to.match(/stream erase people\/1 --cancel \d+\n[^]*incomplete\. people\/2 can't be erased/)

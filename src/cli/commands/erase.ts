@@ -18,7 +18,7 @@ import { NOTHING_SEARCHED } from '../../protocols/admin/nothing-searched.js'
 import { numberOption, textOption } from '../syntax/arguments.js'
 import { defineCommand } from '../command.js'
 import { isConfirmed } from '../output/confirm.js'
-import { openErased } from './erased-partitions.js'
+import { openErased, partitionsToCancelIn } from './erased-partitions.js'
 import { onePartition } from '../options/open-stream.js'
 import { formatCount, formatTime } from '../syntax/sizes.js'
 import { UsageError } from '../syntax/usage-error.js'
@@ -128,11 +128,11 @@ export const eraseCommand = defineCommand<EraseArguments>(
 
       return async context => {
         const { client, terminal, output } = context
-        const { stream, partitions } = await openErased(client, name, terminal.interrupt)
         if (cancel != null) {
-          await cancelErasure(client, { name, partitions }, cancel, terminal, output)
+          await cancelErasure(client, name, cancel, terminal, output)
           return
         }
+        const { stream, partitions } = await openErased(client, name, terminal.interrupt)
         if (stream != null && selector != null) {
           await noteRemoved(stream.name, context)
         }
@@ -182,6 +182,10 @@ async function eraseBlocks (
   await confirm(plan, terminal)
 
   const options = { reference, ...now ? { delayMs: 0 } : {}, signal }
+  // A refused erasure must not delete a key, and the other partitions' requests must not make it look complete.
+  for (const one of found) {
+    await checkErasure(one, options)
+  }
   const toErase = key != null && plan.tombstone ? await writeTombstones(found, key, options, output) : found
 
   return await requestInEach(toErase, options, output)
@@ -260,8 +264,6 @@ async function writeTombstones (
     if (one.partition.settings.keyIndex !== true || one.blocks.length === 0) {
       continue
     }
-    // a refused erasure must not delete the key
-    await checkErasure(one, options)
     const deleted = await deleteKey(one, key, options.signal).catch((err: unknown) => {
       throw err instanceof NotAllowedError
         ? new Error(`nothing was requested: ${err.message}. To erase without a tombstone, add --no-tombstone`, {
@@ -378,16 +380,16 @@ async function blocksNamed (stream: Stream, texts: readonly string[], signal: Ab
 
 async function cancelErasure (
   client: Client,
-  { name, partitions }: { readonly name: string, readonly partitions: readonly ErasedPartition[] },
+  name: string,
   erasure: number,
   { interrupt: signal }: Terminal,
   output: Output
 ): Promise<void> {
   const [, , catalog] = client.admin
-  for (const { name, erasures } of partitions) {
+  for (const { name: partition, erasures } of await partitionsToCancelIn(client, name, signal)) {
     if ((await erasures.list({ signal })).some(({ height }) => height === erasure)) {
       await catalog.command({ erasureCanceled: { erasure } }, signal)
-      await output.summary({ name, canceled: erasure }, [`canceled erasure ${erasure} of ${name}`])
+      await output.summary({ name: partition, canceled: erasure }, [`canceled erasure ${erasure} of ${partition}`])
       return
     }
   }

@@ -9,19 +9,21 @@ import { restores } from '../../cluster/state/restores.js'
 import { hasMissedRecords, returns } from '../../cluster/state/returns.js'
 import { NOTHING_SEARCHED } from '../../protocols/admin/nothing-searched.js'
 import { UNLISTED } from '../../protocols/admin/unlisted-places.js'
-import { referenceOf } from './merged-requests.js'
+import { referenceOf } from './covered-request.js'
 import type { DataPlace, PlaceEntry } from '../../actors/maintenance/data-place.js'
 import type { StreamHeads } from '../../actors/sealed/stream-heads.js'
 import type { StreamId } from '../../chain/index.js'
 import type { LeftInBackup } from '../../chain/pb/catalog.pb.js'
 import type { CatalogActor } from '../../cluster/catalog.js'
 import type { Copier } from '../../cluster/state/copiers.js'
-import type { CoveredRequest, MergedRequests } from './merged-requests.js'
+import type { CoveredRequest } from './covered-request.js'
+import type { MergedRequests } from './merged-requests.js'
 
 const SAME_REFERENCE = 'with the same reference (if it has none: erasure-NUMBER)'
 const ERASE_COMMAND = `catenary stream erase ${THE_STREAM} ${SAME_REFERENCE}. ` +
   'Without a key or a header, add --searched'
 const ERASE_THERE = `Find them, and run ${ERASE_COMMAND}`
+const TRIM_THERE = `${ERASE_THERE}. If they aren't erasable, trim them first`
 
 export interface CatalogPlacesOptions {
   /** peer id of this cell */
@@ -141,6 +143,7 @@ export class Targets implements DataPlace {
     }
     const place = { kind: 'stream', about } as const
     const action = { ...place, state: 'action', isSettledByErasure: true } as const
+    const remedy = head.descriptor.settings.erasable === true ? ERASE_THERE : TRIM_THERE
     const trimmed = `trimmed files and backups may still have its copies. Run ${ERASE_COMMAND}`
     // Only a search after the trim makes the target's trimmed files and the backups' older runs count.
     const ofKept: PlaceEntry = startHeightOf(head.descriptor) >= keptEnd
@@ -150,10 +153,10 @@ export class Targets implements DataPlace {
     return [
       ...copiers.filter(({ kind, source }) => kind === 'transactions' && about === whole && catalog.lastDue.has(source))
         .map(({ source: stream, height: since }) => (
-          { ...action, stream, since, detail: `a group's transactions have written results to it. ${ERASE_THERE}` }
+          { ...action, stream, since, detail: `a group's transactions have written results to it. ${remedy}` }
         )),
       ...untraced.map(({ source: stream, since, below }) => (
-        { ...action, stream, since, below, detail: `it has results of records that are gone. ${ERASE_THERE}` }
+        { ...action, stream, since, below, detail: `it has results of records that are gone. ${remedy}` }
       )),
       ...kept.map(({ source: stream, since, below }) => ({ ...ofKept, stream, since, below })),
       ...copiers.map((copier): PlaceEntry => ({ ...place, state: 'done', detail: describeCopies(copier) }))

@@ -5,12 +5,15 @@
 import { isPending } from '../../cluster/state/erasures.js'
 import { stepsSince } from '../../cluster/state/steps.js'
 import { isMerged } from '../../protocols/admin/merged-erasure.js'
-import { isSearch, referenceOf, searchableAfter } from './merged-requests.js'
+import { isSearch, referenceOf } from './covered-request.js'
+import { copyPathOf, SearchTimes } from './search-times.js'
 import type { PlaceEntry } from '../../actors/maintenance/data-place.js'
 import type { Height, StreamId } from '../../chain/index.js'
 import type { CatalogActor } from '../../cluster/catalog.js'
 import type { Erasure } from '../../cluster/state/erasures.js'
-import type { CoveredRequest, MergedRequests } from './merged-requests.js'
+import type { CoveredRequest } from './covered-request.js'
+import type { MergedRequests } from './merged-requests.js'
+import type { CopyPath } from './search-times.js'
 
 /** An entry with the erasures that it concerns, of which there is at least one. */
 export interface CoveredEntry {
@@ -99,21 +102,35 @@ export class ErasureCoverage {
   /** Returns what is left of an entry that a person settles by erasing in its stream too. */
   #settle (entry: PlaceEntry): CoveredEntry[] {
     const covered = this.#cover(entry)
-    const named = covered.erasures.length === 0 ? [] : this.#catalog.partitionsOf(entry.about!)
+    if (covered.erasures.length === 0) {
+      return []
+    }
     const { about, trimmedTo } = entry
-    const partitions = named.map(({ stream }) => stream).filter(stream => trimmedTo == null || stream === about)
-    const originals = covered.erasures.flatMap(one => isMerged(one) ? this.#unmerged(one, covered, partitions) : one)
-    const byReference = partitions.map(stream => Map.groupBy(this.#requestsOf(stream), ({ reference }) => reference))
-    const after = this.#searchableAfter(entry.stream!, originals)
+    const named = this.#catalog.partitionsOf(about!).map(({ stream }) => stream)
+    const partitions = named.filter(stream => trimmedTo == null || stream === about)
+    const graph = this.#catalog.copyGraph()
+    const path = copyPathOf(graph, this.#root, entry.stream!, named)
+    const times = new SearchTimes(graph, path, stream => this.#requestsOf(stream).filter(one => !isMerged(one)))
+    const originals = covered.erasures
+      .flatMap(one => isMerged(one) ? this.#unmerged(one, covered, path, partitions) : one)
+    const byReference = Map.groupBy(
+      partitions.flatMap(stream => this.#catalog.erasuresOf(stream)),
+      ({ reference }) => reference
+    )
     const unsettled: CoveredRequest[] = []
+    const postponed: CoveredRequest[] = []
     const pending: CoveredEntry[] = []
     for (const original of originals) {
-      const alike = byReference.flatMap(ofPartition => ofPartition.get(referenceOf(original)) ?? [])
-      const requests = alike.filter(({ height }) => height !== original.height)
-      if (!alike.some(request => isSearch(request, trimmedTo) && request.height > after(original))) {
+      const all = byReference.get(referenceOf(original)) ?? []
+      const alike = all.filter(({ canceled }) => canceled == null)
+      // A search makes a request in each partition with records, and none of these may be missing.
+      const after = all.reduce((last, { canceled = -1 }) => Math.max(last, canceled), times.after(original))
+      if (after === Infinity) {
+        postponed.push(original)
+      } else if (!alike.some(request => isSearch(request, trimmedTo) && request.height > after)) {
         unsettled.push(original)
       }
-      for (const request of requests) {
+      for (const request of alike.filter(({ height }) => height !== original.height)) {
         this.#followUps.push({ request, original })
         if (isPending(request)) {
           const waiting = { state: 'waiting', detail: 'its erasure can be canceled', until: request.dueAt } as const
@@ -126,30 +143,13 @@ export class ErasureCoverage {
         }
       }
     }
+    const later = { ...entry, state: 'waiting', detail: 'it needs a search once the pending erasures are due' } as const
 
-    return [{ ...covered, erasures: unsettled, isSelective: true }, ...pending]
-  }
-
-  /**
-   * Returns a function with the height in the catalog after which a person has to search the copies of `source`. If
-   * that is a target itself, the person's erasures there have to be due too.
-   */
-  #searchableAfter (source: StreamId, originals: readonly CoveredRequest[]): (original: CoveredRequest) => Height {
-    const inRoot = searchableAfter([...this.erasures, ...originals], this.#isInCycle(this.#root))
-    const followUps = this.#isInCycle(source) ? [] : this.#followUps.filter(({ request }) => request.stream === source)
-    const byOriginal = Map.groupBy(
-      followUps.filter(({ request }) => !isMerged(request)),
-      ({ original }) => original.height
-    )
-
-    return original => {
-      const inSource = byOriginal.get(original.height) ?? []
-      return inSource.reduce((last, { request }) => Math.max(last, request.due ?? Infinity), inRoot(original))
-    }
-  }
-
-  #isInCycle (stream: StreamId): boolean {
-    return this.#catalog.copyGraph().after([stream]).has(stream)
+    return [
+      { ...covered, erasures: unsettled, isSelective: true },
+      { ...covered, entry: later, erasures: postponed, isSelective: true },
+      ...pending
+    ]
   }
 
   /**
@@ -159,13 +159,14 @@ export class ErasureCoverage {
   #unmerged (
     merged: CoveredRequest,
     { entry, since }: CoveredEntry,
+    path: CopyPath,
     partitions: readonly StreamId[]
   ): CoveredRequest[] {
     for (const request of partitions.flatMap(stream => this.#requestsOf(stream).filter(isMerged))) {
       this.#followUps.push({ request, original: merged })
     }
 
-    return this.#merged.unanswered(this.#root, partitions, this.#isInCycle(this.#root), entry.trimmedTo)
+    return this.#merged.unanswered(path, partitions, entry.trimmedTo)
       .filter(({ due }) => due! >= since && due! < (entry.below ?? Infinity))
   }
 

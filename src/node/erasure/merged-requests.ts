@@ -2,16 +2,18 @@
  * Finds the merged requests that may still need a person. The catalog's state only counts merged requests, so they are
  * read from the disk. That takes longer the older a stream is. So the few that matter are kept until the next merge.
  */
+import { countOf } from '../../chain/heights.js'
+import { decodeRuns } from '../../chain/run-codec.js'
 import { partOf } from '../../cluster/state/catalog-state.js'
 import { erasures } from '../../cluster/state/erasures.js'
 import { hasMissedRecords, returns } from '../../cluster/state/returns.js'
 import { NOTHING_SEARCHED } from '../../protocols/admin/nothing-searched.js'
+import { isSearch, referenceOf } from './covered-request.js'
+import { SearchTimes } from './search-times.js'
 import type { Height, StreamId } from '../../chain/index.js'
 import type { CatalogActor } from '../../cluster/catalog.js'
-import type { Erasure } from '../../cluster/state/erasures.js'
-
-/** What a report has to know of a request. */
-export type CoveredRequest = Pick<Erasure, 'height' | 'stream' | 'reference' | 'requestedAt' | 'due' | 'searchedFrom'>
+import type { CoveredRequest } from './covered-request.js'
+import type { CopyPath } from './search-times.js'
 
 interface Recalled {
   /** what the requests were selected from */
@@ -19,65 +21,22 @@ interface Recalled {
   readonly requests: readonly CoveredRequest[]
 }
 
-/**
- * Returns the reference under which a person repeats or answers a request. Requests without a reference must not share
- * one, because an erasure would then settle the lines about another person.
- */
-export function referenceOf ({ height, reference }: CoveredRequest): string {
-  return reference === '' ? `erasure-${height}` : reference
-}
-
-/**
- * Only a search covers the records that its stream has lost. A list of heights leaves them in files and backups.
- *
- * @param trimmedTo - only accepts a search that has followed a trim to this height
- */
-export function isSearch ({ searchedFrom }: CoveredRequest, trimmedTo: Height = 0): boolean {
-  return searchedFrom != null && searchedFrom >= trimmedTo
-}
-
-/**
- * Returns a function with the height in the catalog after which a person has to search a target for an original. Until
- * an erasure is due, its records can still be copied.
- *
- * @param isInCycle - true if the originals' stream gets copies of itself. Each answer there is an original too, so only
- *   the first erasure of a reference counts. Otherwise the last answer would always need another one
- */
-export function searchableAfter (
-  originals: readonly CoveredRequest[],
-  isInCycle: boolean
-): (original: CoveredRequest) => Height {
-  if (!isInCycle) {
-    return ({ due }) => due!
-  }
-  const firstDue = new Map<string, Height>()
-  for (const original of originals) {
-    const reference = referenceOf(original)
-    firstDue.set(reference, Math.min(original.due ?? Infinity, firstDue.get(reference) ?? Infinity))
-  }
-
-  return original => firstDue.get(referenceOf(original))!
-}
-
 export class MergedRequests {
-  readonly #catalog: Pick<CatalogActor, 'dueErasures' | 'state'>
+  readonly #catalog: Pick<CatalogActor, 'copyGraph' | 'dueErasures' | 'state'>
   readonly #recalled = new Map<string, Recalled>()
 
-  constructor (catalog: Pick<CatalogActor, 'dueErasures' | 'state'>) {
+  constructor (catalog: Pick<CatalogActor, 'copyGraph' | 'dueErasures' | 'state'>) {
     this.#catalog = catalog
   }
 
-  /** Returns a stream's merged requests that no merged request in these partitions of a target answers. */
-  unanswered (
-    stream: StreamId,
-    partitions: readonly StreamId[],
-    isInCycle: boolean,
-    trimmedTo?: Height
-  ): readonly CoveredRequest[] {
-    const counts = [stream, ...partitions].map(one => this.#countOf(one))
-    const name = `${stream} ${partitions[0]} ${trimmedTo == null}`
+  /** Returns the root's merged requests that no merged request in these partitions of a target answers. */
+  unanswered (path: CopyPath, partitions: readonly StreamId[], trimmedTo?: Height): readonly CoveredRequest[] {
+    const { root, upstream, inCycle } = path
+    const counts = [...upstream, ...partitions].map(one => this.#countOf(one))
+    const [source] = upstream
+    const name = `${root} ${source} ${partitions[0]} ${trimmedTo == null}`
 
-    return this.#recall(name, `${counts.join()} ${isInCycle} ${trimmedTo}`, () => {
+    return this.#recall(name, `${counts.join()} ${inCycle.size} ${trimmedTo}`, () => {
       const newest = new Map<string, CoveredRequest>()
       const requests = partitions.flatMap(partition => this.#read(partition))
       for (const request of requests.filter(one => isSearch(one, trimmedTo))) {
@@ -85,9 +44,9 @@ export class MergedRequests {
           newest.set(request.reference, request)
         }
       }
-      const originals = this.#read(stream)
-      const after = searchableAfter(originals, isInCycle)
-      return originals.filter(original => (newest.get(referenceOf(original))?.height ?? -1) <= after(original))
+      const originals = this.#read(root)
+      const times = new SearchTimes(this.#catalog.copyGraph(), path, one => one === root ? originals : this.#read(one))
+      return originals.filter(original => (newest.get(referenceOf(original))?.height ?? -1) <= times.after(original))
     })
   }
 
@@ -122,8 +81,8 @@ export class MergedRequests {
   /** The merged requests of a stream are those that became due first. */
   #read (stream: StreamId): CoveredRequest[] {
     return Array.from({ length: this.#countOf(stream) }, (_, index) => {
-      const { height, reference, requestedAt, due, searchedFrom } = this.#catalog.dueErasures.request(stream, index)
-      return { height, stream, reference, requestedAt, due, searchedFrom }
+      const { runs, by, dueAt, ...request } = this.#catalog.dueErasures.request(stream, index)
+      return { ...request, stream, blocks: countOf(decodeRuns(runs)) }
     })
   }
 

@@ -1,0 +1,205 @@
+/** A person's search only settles a target if no record can have been copied there since, and no request is missing. */
+import { expect } from 'chai'
+import { backup, restore } from '../../src/features/backup/index.js'
+import { eventually } from '../cluster/eventually.js'
+import { mountStore } from '../cluster/memory-directory.js'
+import { runCommand } from '../cluster/run-command.js'
+import { VirtualCluster } from '../cluster/virtual-cluster.js'
+import type { Client, Stream } from '../../src/api/surface.js'
+import type { MemoryStore } from '../features/archive/memory-store.js'
+
+const BACKUP = '/virtual/searched-targets'
+const SECRET = 'ada@example.com'
+const DELAY_MS = 30_000
+const ADA = { delayMs: 0, reference: 'ada' }
+const ADA_LATER = { ...ADA, delayMs: DELAY_MS }
+const RECORDS = { content: 'records', compression: 'none' } as const
+const WORK_MS = 5_000
+
+describe("a person's search in a target", () => {
+  let cluster: VirtualCluster
+  let client: Client
+  let store: MemoryStore
+  let unmount: () => void
+  let orders: Stream
+  let shipments: Stream
+
+  beforeEach(async () => {
+    cluster = await VirtualCluster.start(1)
+    client = await cluster.operator()
+    store = cluster.world.bucket.newMemory()
+    unmount = mountStore(BACKUP, store)
+    orders = await client.createStream('orders', RECORDS)
+    shipments = await client.createStream('shipments', RECORDS)
+    await orders.append({ key: 'bob', value: 'bob' })
+  })
+  afterEach(async () => {
+    unmount()
+    await cluster.stop()
+  })
+
+  async function runForAWhile (program: (signal: AbortSignal) => Promise<unknown>): Promise<void> {
+    const stop = new AbortController()
+    const running = program(stop.signal)
+    await cluster.sleep(WORK_MS)
+    stop.abort()
+    await running
+  }
+
+  async function pipe (source: Stream, target: Stream): Promise<void> {
+    await runForAWhile(async signal => await source.pipe(target, { name: 'copy', signal }))
+  }
+
+  /** Copies the new records in a group's transactions. `keyOf` returns undefined for a record that isn't copied. */
+  async function transact (
+    source: Stream,
+    target: Stream,
+    { keyOf = (key: string): string | undefined => key, partition = 0 } = {}
+  ): Promise<void> {
+    const group = source.group(`to-${target.name}`, { from: 'start' })
+    await runForAWhile(async signal =>
+      await group.consume(async delivery => {
+        const key = keyOf(delivery.record.key()!)
+        await client.transaction(transaction => {
+          if (key != null) {
+            transaction.append(target, { key, value: delivery.record.bytes() }, { partition })
+          }
+          transaction.ack(delivery)
+        })
+      }, { signal })
+    )
+  }
+
+  /** Returns the state of Ada's erasure after a while, and whether a node has her data. */
+  async function outcome (afterMs = 20_000): Promise<[string, boolean]> {
+    await cluster.sleep(afterMs)
+    const { state } = await orders.erasures.report({ reference: 'ada' })
+
+    return [state, cluster.filesWith(SECRET).length > 0]
+  }
+
+  async function createTrimmedTarget (erasable: boolean): Promise<Stream> {
+    const target = await client.createStream('wide', { ...RECORDS, partitions: 2, erasable })
+    await target.append({ key: 'eve', value: 'eve' }, { partition: 0 })
+    await target.partitions[0]!.trim({ before: 'end' })
+    await orders.append({ key: 'ada', value: SECRET })
+    await transact(orders, target, { partition: 1 })
+    await orders.eraseKey('ada', ADA)
+    await cluster.sleep(20_000)
+
+    return target
+  }
+
+  it("doesn't count before the nodes have erased the copy in its source", async () => {
+    const invoices = await client.createStream('invoices', RECORDS)
+    await pipe(orders, invoices)
+    await transact(invoices, shipments)
+    await orders.append({ key: 'ada', value: SECRET })
+    await pipe(orders, invoices)
+    await orders.eraseKey('ada', ADA)
+    await shipments.eraseKey('ada', ADA)
+    await transact(invoices, shipments)
+    expect(await outcome()).to.deep.equal(['your action', true])
+
+    await shipments.eraseKey('ada', ADA)
+    expect(await outcome()).to.deep.equal(['done', false])
+  })
+
+  it("still counts after the nodes have erased other people's copies in its source", async () => {
+    const invoices = await client.createStream('invoices', RECORDS)
+    const mails = await client.createStream('mails', RECORDS)
+    await orders.append({ key: 'ada', value: SECRET })
+    await orders.append({ key: 'eve', value: 'eve' })
+    await pipe(orders, invoices)
+    await pipe(invoices, mails)
+    await transact(mails, shipments)
+    await orders.eraseKey('ada', ADA)
+    await cluster.sleep(20_000)
+    await shipments.eraseKey('ada', ADA)
+    for (const key of ['bob', 'eve']) {
+      await orders.eraseKey(key, { delayMs: 0, reference: key })
+      expect(await outcome()).to.deep.equal(['done', false])
+    }
+  })
+
+  it('still counts after the nodes have erased copies from an unrelated stream in its source', async () => {
+    const web = await client.createStream('web', RECORDS)
+    const invoices = await client.createStream('invoices', RECORDS)
+    await web.append({ key: 'eve', value: 'eve' })
+    await orders.append({ key: 'ada', value: SECRET })
+    await pipe(web, invoices)
+    await transact(orders, invoices)
+    await transact(invoices, shipments)
+    for (const stream of [orders, invoices, shipments]) {
+      await stream.eraseKey('ada', ADA)
+    }
+    await web.eraseKey('eve', { delayMs: 0, reference: 'eve' })
+
+    expect(await outcome(60_000)).to.deep.equal(['done', false])
+  })
+
+  it("doesn't count once its purged source is back with a copy", async () => {
+    const invoices = await client.createStream('invoices', RECORDS)
+    await pipe(orders, invoices)
+    await transact(invoices, shipments)
+    await orders.append({ key: 'ada', value: SECRET })
+    await pipe(orders, invoices)
+    await backup(client, BACKUP)
+    await invoices.remove({ graceMs: 0 })
+    await eventually('it is purged', async () => (await client.listRemoved()).length === 0)
+    await orders.eraseKey('ada', ADA)
+    await cluster.sleep(20_000)
+    await shipments.eraseKey('ada', ADA)
+    await restore(client, BACKUP, { streams: ['invoices'] })
+    await transact(await client.openStream('invoices'), shipments)
+    await cluster.sleep(20_000)
+    await backup(client, BACKUP, { keep: 1 })
+
+    expect(await outcome()).to.deep.equal(['your action', true])
+  })
+
+  it('has to follow the erasures in a cycle, which end with a search that finds nothing', async () => {
+    const retries = { keyOf: (key: string) => ({ 'ada': 'retry-1', 'retry-1': 'retry-2' })[key] }
+    await transact(orders, shipments)
+    await orders.append({ key: 'ada', value: SECRET })
+    await transact(orders, orders, retries)
+    await orders.eraseKey('ada', ADA)
+    await cluster.sleep(10_000)
+    await orders.eraseKey('retry-1', ADA_LATER)
+    await shipments.eraseKey('retry-1', ADA)
+    await transact(orders, shipments)
+    expect(await outcome(0)).to.deep.equal(['in progress', true])
+    expect(await outcome(DELAY_MS + 20_000)).to.deep.equal(['your action', true])
+
+    await orders.eraseKey('retry-2', ADA)
+    await orders.eraseKey('retry-3', ADA)
+    expect(await outcome()).to.deep.equal(['your action', true])
+    await shipments.eraseKey('retry-1', ADA)
+    await shipments.eraseKey('retry-2', ADA)
+    expect(await outcome(60_000)).to.deep.equal(['done', false])
+  })
+
+  it('makes no request if one partition refuses', async () => {
+    const target = await createTrimmedTarget(false)
+    const command = ['stream', 'erase', 'wide', '--record-key', 'ada', '--reference', 'ada', '--now']
+    expect((await runCommand(cluster, command)).code).to.equal(1)
+    expect(await target.erasures.list()).to.deep.equal([])
+    expect(await outcome()).to.deep.equal(['your action', true])
+    const { places } = await orders.erasures.report({ reference: 'ada' })
+    expect(places.find(({ state }) => state === 'action')?.detail).to.contain('trim them first')
+
+    await target.trim({ before: 'end' })
+    expect((await runCommand(cluster, command)).code).to.equal(0)
+    expect(await outcome()).to.deep.equal(['done', false])
+  })
+
+  it("doesn't count if its request in one partition is canceled", async () => {
+    const target = await createTrimmedTarget(true)
+    const requests = await target.eraseKey('ada', ADA_LATER)
+    await target.erasures.cancel(requests.find(({ partition }) => partition === 1)!.height)
+    expect(await outcome(DELAY_MS + 20_000)).to.deep.equal(['your action', true])
+
+    await target.eraseKey('ada', ADA)
+    expect(await outcome()).to.deep.equal(['done', false])
+  })
+})

@@ -12,7 +12,7 @@ import { fileURLToPath } from 'node:url'
 import { packedIn } from '../build/packed.js'
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
-const TOOLS = ['@types/node@26', 'esbuild@0.28', 'jest@30', 'typescript@5.9', 'webpack@5', 'webpack-cli@6']
+const TOOLS = ['@types/node@26', 'esbuild@0.28', 'jest@30', 'typescript@5.9', 'webpack@5', 'webpack-cli@8']
 const SOURCE = `
 import { connect } from 'catenary'
 

@@ -3,7 +3,7 @@ import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { npmPackage } from '../../checks/kafka-logins/programs.js'
 
-export const NATS_CLIENT_VERSION = '3.4.0'
+export const NATS_CLIENT_VERSION = '3.5.0'
 
 export interface NatsMessage {
   readonly data: Uint8Array

@@ -47,7 +47,7 @@ interface ProtocolClient {
 }
 
 export async function checkClients (folder: string): Promise<void> {
-  const library = join(npmPackage('@durable-streams/client', '0.2.6'), 'dist/index.js')
+  const library = join(npmPackage('@durable-streams/client', '0.2.7'), 'dist/index.js')
   const javascript = await import(pathToFileURL(library).href) as ProtocolClient
   const env = { ...process.env, PYTHONPATH: pythonPackage('durable-streams', '0.1.0') }
   const signal = AbortSignal.timeout(TIMEOUT_MS)

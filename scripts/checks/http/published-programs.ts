@@ -25,7 +25,7 @@ const COMPANIONS = [
   'lib0@0.2.121',
   'y-protocols@1.0.7',
   'yjs@13.6.33',
-  'zod@4.7.2'
+  'zod@4.7.4'
 ]
 const TIMEOUT_MS = 60_000
 

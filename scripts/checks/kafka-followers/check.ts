@@ -45,7 +45,7 @@ function startConsumers (tools: KafkaTools, go: string): CheckedConsumer[] {
   const { bootstrap } = tools.servers
   const args = [bootstrap, TOPIC, ZONE]
   const kcat = ['kcat', '-CEuq', '-b', bootstrap, '-t', TOPIC, '-X', `client.rack=${ZONE}`, '-f', '%p %s\n']
-  const python = { PYTHONPATH: pythonPackage('confluent-kafka', '2.16.2') }
+  const python = { PYTHONPATH: pythonPackage('confluent-kafka', '2.17.0') }
   const programs = {
     Java: javaInZone(tools, 'consume', TOPIC, ZONE),
     'franz-go': new LineProgram([go, 'franz-go', ...args]),

@@ -9,14 +9,12 @@
 
   <properties>
     <kafka>4.4.0</kafka>
-    <file-connectors>4.3.1</file-connectors>
-    <connect>4.3.2</connect>
     <debezium>3.7.1.Final</debezium>
     <spring-boot>4.2.0</spring-boot>
     <flink>2.2.1</flink>
     <flink-kafka>5.0.0-2.2</flink-kafka>
     <spark>4.3.0</spark>
-    <slf4j>2.0.17</slf4j>
+    <slf4j>2.0.20</slf4j>
   </properties>
 
   <dependencies>
@@ -50,13 +48,13 @@
       <id>connect</id>
       <dependencies>
         <dependency>
-          <groupId>org.apache.kafka</groupId><artifactId>connect-runtime</artifactId><version>${connect}</version>
+          <groupId>org.apache.kafka</groupId><artifactId>connect-runtime</artifactId><version>${kafka}</version>
         </dependency>
         <dependency>
-          <groupId>org.apache.kafka</groupId><artifactId>connect-file</artifactId><version>${file-connectors}</version>
+          <groupId>org.apache.kafka</groupId><artifactId>connect-file</artifactId><version>${kafka}</version>
         </dependency>
         <dependency>
-          <groupId>org.apache.kafka</groupId><artifactId>connect-mirror</artifactId><version>${connect}</version>
+          <groupId>org.apache.kafka</groupId><artifactId>connect-mirror</artifactId><version>${kafka}</version>
         </dependency>
       </dependencies>
     </profile>

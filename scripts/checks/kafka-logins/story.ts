@@ -40,7 +40,7 @@ let steps = 0
 
 /** Starts `oidc-provider` with one client, whose access tokens are JWTs for the audience `kafka`. */
 async function startProvider (): Promise<Server> {
-  const file = join(npmPackage('oidc-provider', '9.16.1'), 'lib/index.js')
+  const file = join(npmPackage('oidc-provider', '9.17.0'), 'lib/index.js')
   const { Provider } = await import(pathToFileURL(file).href) as {
     Provider: new(issuer: string, options: object) => { listen(port: number, host: string): Server }
   }

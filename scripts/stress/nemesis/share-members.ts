@@ -33,5 +33,5 @@ export function shareMemberCommands (folder: string): Record<string, readonly st
 }
 
 function confluentKafka (): string {
-  return pythonPackage('confluent-kafka', '2.16.2')
+  return pythonPackage('confluent-kafka', '2.17.0')
 }

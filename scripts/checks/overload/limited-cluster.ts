@@ -34,8 +34,10 @@ export class LimitedCluster {
       await promisify(execFile)(process.execPath, [main, ...args])
     const home = join(this.#folder, 'cluster')
     const file = join(home, 'cluster.json')
+    // These come first, because the ports that `cluster init` chooses are no longer reserved once it has ended.
+    const kafkaPorts = await freePorts(this.#count)
     await catenary('cluster', 'init', home, '--nodes', `${this.#count}`)
-    await Promise.all((await freePorts(this.#count)).map(async (port, index) => {
+    await Promise.all(kafkaPorts.map(async (port, index) => {
       const group = `/sys/fs/cgroup/${IS_V1 ? 'cpu/' : ''}catenary-overload-${process.pid}-${index}`
       await mkdir(group)
       this.#groups.push(group)

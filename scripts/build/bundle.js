@@ -45,6 +45,7 @@ const LEFT_OUT_OF_CONSOLE = [
   'dist/src/client/admin/key-erasure.js',
   'dist/src/client/admin/node-removal.js',
   'dist/src/client/admin/recover.js',
+  'dist/src/client/authors/repeat-finder.js',
   'dist/src/client/create-partitions.js',
   'dist/src/protocols/recover/recover.pb.js',
   'dist/src/protocols/append/dialer.js',

@@ -1,6 +1,6 @@
 /**
  * Decides from when on a person's search in a target counts. A record can be copied until its erasure is due. So the
- * search has to follow every erasure of the person's records on the way to that target, whoever has requested it.
+ * search has to follow every erasure of the person's records on the way to that target, also those by the nodes.
  */
 import { firstIndexIn } from '../../base/first-index.js'
 import { referenceOf } from './covered-request.js'

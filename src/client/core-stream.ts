@@ -4,6 +4,7 @@ import { throwFirstFailure } from '../base/in-parallel.js'
 import { kindOf, ownNameOf, PARTITIONS_MAX, parseToken, partitionCountOf, wholeNameOf } from '../chain/index.js'
 import { checkPlacedKeys } from '../protocols/find/service.js'
 import { eraseKey, eraseWhere } from './admin/key-erasure.js'
+import { requestAsOne } from './admin/requests-of-erasure.js'
 import { closeLimit } from './closing.js'
 import { CALL_OPTIONS, signalOf } from './options.js'
 import { resolveChange } from './stream-settings.js'
@@ -697,13 +698,13 @@ export class CoreStream<T = unknown, In = InputOf<T>> {
         ? await stream.erasures.check(byStream.get(stream)!, options)
         : undefined
     )
-    const erasures = await parts.each(async (stream, index) =>
-      byStream.has(stream)
-        ? { ...await stream.erase(byStream.get(stream)!, options), partition: parts.base + index }
-        : undefined
-    )
+    const named = parts.all.filter(stream => byStream.has(stream))
 
-    return erasures.filter(erasure => erasure != null)
+    return await requestAsOne(named, async (stream, link) => {
+      const role = { ...link, isOfPartition: parts.isFixed }
+      const erasure = await stream.erasures.request(byStream.get(stream)!, options, role)
+      return [{ ...erasure, partition: parts.base + parts.all.indexOf(stream) }]
+    })
   }
 
   /**

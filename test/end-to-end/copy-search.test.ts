@@ -29,7 +29,7 @@ describe('the search for copies', function () {
         targetBytes += frames.reduce((sum, { bytes }) => sum + bytes.length, 0)
       }
       for (let count = 0; count < ERASURES; count++) {
-        await orders.parts.first.erase([written[count * 7_919 % RECORDS]!], { delayMs: 0 })
+        await orders.parts.first.erasures.request([written[count * 7_919 % RECORDS]!], { delayMs: 0 })
         await cluster.sleep(200)
       }
       const requests = await eventually('all copies are due', async () => {

@@ -187,12 +187,27 @@ describe('an erasure among streams that were purged', () => {
     const statementOf = async (id: string) =>
       await runCommand(cluster, ['stream', 'erasures', id, '--statement', 'ada.json'], { cwd })
     try {
-      expect((await statementOf(orders.parts.all[1]!.id)).stderr).to.contain('other partitions have such erasures too')
-      expect((await statementOf(orders.id)).code).to.equal(0)
+      const ids = orders.parts.all.map(({ id }) => id)
+      for (const id of ids) {
+        expect((await statementOf(id)).code).to.equal(0)
+        const stated = await readErasureFile(await readFile(join(cwd, 'ada.json')), verifySignature)
+        expect(stated.map(({ statements }) => statements[0]!.stream)).to.deep.equal(ids)
+      }
     } finally {
       await rm(cwd, { recursive: true })
     }
   })
+
+  for (const graceMs of [0, 70_000]) {
+    it(`reaches all partitions of a removed stream by the id of a later one: grace ${graceMs}`, async () => {
+      await createWide()
+      await orders.remove({ graceMs })
+      await cluster.sleep(5_000)
+      const command = ['stream', 'erase', orders.parts.all[1]!.id, '--record-key', 'ada', '--now', '--json']
+
+      expect(JSON.parse((await runCommand(cluster, command)).stdout)).to.have.property('erasures').with.length(2)
+    })
+  }
 
   it("can't lose a partition, because a restore without it is refused", async () => {
     await appendToNewPartition()

@@ -193,6 +193,18 @@ describe("a person's search in a target", () => {
     expect(await outcome()).to.deep.equal(['done', false])
   })
 
+  it('in single partitions only counts once each has had one', async () => {
+    const target = await createTrimmedTarget(true)
+    const command = ['stream', 'erase', 'wide/0', '--searched', '--reference', 'ada', '--now']
+    expect((await runCommand(cluster, command)).code).to.equal(0)
+    expect(await outcome()).to.deep.equal(['your action', true])
+    await target.partitions[0]!.eraseKey('ada', ADA)
+    expect(await outcome()).to.deep.equal(['your action', true])
+
+    await target.partitions[1]!.eraseKey('ada', ADA)
+    expect(await outcome()).to.deep.equal(['done', false])
+  })
+
   it("doesn't count if its request in one partition is canceled", async () => {
     const target = await createTrimmedTarget(true)
     const requests = await target.eraseKey('ada', ADA_LATER)

@@ -14,6 +14,7 @@ import {
   withCoverage,
   worthRequests
 } from '../../client/admin/key-erasure.js'
+import { requestAsOne } from '../../client/admin/requests-of-erasure.js'
 import { NOTHING_SEARCHED } from '../../protocols/admin/nothing-searched.js'
 import { numberOption, textOption } from '../syntax/arguments.js'
 import { defineCommand } from '../command.js'
@@ -139,7 +140,7 @@ export const eraseCommand = defineCommand<EraseArguments>(
         const erasures = stream == null
           ? await eraseRemoved(partitions, plan, context)
           : await eraseBlocks(stream, plan, context)
-        await output.summary({ erasures }, erasures.map(nextStepOf))
+        await output.summary({ erasures }, erasures.map(erasure => nextStepOf(erasure, name)))
       }
     }
   }
@@ -188,21 +189,24 @@ async function eraseBlocks (
   }
   const toErase = key != null && plan.tombstone ? await writeTombstones(found, key, options, output) : found
 
-  return await requestInEach(toErase, options, output)
+  return await requestInEach(toErase, options, stream.parts.isFixed, output)
 }
 
 /** @throws {Error} if only some partitions have accepted their requests, which are printed first */
 async function requestInEach (
   found: readonly FoundBlocks[],
   options: EraseOptions,
+  isOfPartition: boolean,
   output: Output
 ): Promise<NamedErasure[]> {
   const requested: NamedErasure[] = []
   const refused: string[] = []
   for (const one of found) {
     const name = ownNameOf(one.partition.settings)
+    const isPartial = one !== found.at(-1) || refused.length > 0
+    const role = { isPartial, first: requested[0]?.height, isOfPartition }
     try {
-      requested.push(...(await requestAll(one, options)).map(erasure => ({ ...erasure, name })))
+      requested.push(...(await requestAll(one, options, role)).map(erasure => ({ ...erasure, name })))
     } catch (err) {
       if (requested.length === 0 || !(err instanceof CatenaryError)) {
         throw err
@@ -211,7 +215,7 @@ async function requestInEach (
     }
   }
   if (refused.length > 0) {
-    await output.summary({ erasures: requested }, requested.map(nextStepOf))
+    await output.summary({ erasures: requested }, requested.map(erasure => nextStepOf(erasure)))
     throw new Error(`the erasure is incomplete. ${refused.join('. ')}`)
   }
 
@@ -235,14 +239,13 @@ async function eraseRemoved (
   await confirm(plan, terminal)
   const [, , catalog] = client.admin
   const nothing = { runs: new Uint8Array(0), lastHash: new Uint8Array(0), searchedFrom: NOTHING_SEARCHED }
-  const requested: NamedErasure[] = []
-  for (const { id, erasures } of partitions) {
-    const erasureRequested = { ...nothing, streamId: idToHash(id), delayMs: now ? 0 : DELAY_MS, reference }
-    const height = await catalog.command({ erasureRequested }, signal)
-    requested.push({ ...await erasures.requestAt(height, signal), name })
-  }
+  const delayMs = now ? 0 : DELAY_MS
 
-  return requested
+  return await requestAsOne(partitions, async ({ id, erasures }, link) => {
+    const erasureRequested = { ...nothing, streamId: idToHash(id), delayMs, reference, ...link }
+    const height = await catalog.command({ erasureRequested }, signal)
+    return [{ ...await erasures.requestAt(height, signal), name }]
+  })
 }
 
 async function confirm ({ now, yes }: ErasePlan, terminal: Terminal): Promise<void> {
@@ -286,12 +289,13 @@ async function writeTombstones (
   return toErase
 }
 
-function nextStepOf ({ height, name, due, dueAt }: NamedErasure): string {
+/** @param awaited - the stream whose report covers all requests of the erasure */
+function nextStepOf ({ height, name, due, dueAt }: NamedErasure, awaited = name): string {
   const time = formatTime(dueAt)
 
   return due == null
     ? `erasure ${height}: the data is destroyed at ${time}. To cancel it: catenary stream erase ${name} --cancel ${height}`
-    : `erasure ${height}: nodes are destroying the data. To wait for them: catenary stream erasures ${name} --wait`
+    : `erasure ${height}: nodes are destroying the data. To wait for them: catenary stream erasures ${awaited} --wait`
 }
 
 /** Returns the blocks that the arguments name. With `--searched`, they count as the result of a search. */

@@ -17,7 +17,10 @@ export interface ErasedStream {
   readonly partitions: readonly ErasedPartition[]
 }
 
-/** Opens a stream by its name or id. If there is none, it returns the partitions of all removed ones that match. */
+/**
+ * Opens a stream by its name or id. If there is none, it returns the partitions of all removed ones that match. The id
+ * of any of their partitions stands for all of them.
+ */
 export async function openErased (client: Client, nameOrId: string, signal: AbortSignal): Promise<ErasedStream> {
   try {
     const stream = await client.openStream(nameOrId, { signal })
@@ -32,11 +35,11 @@ export async function openErased (client: Client, nameOrId: string, signal: Abor
       throw err
     }
     const ids = (await client.listRemoved({ signal }))
-      .filter(({ name, stream }) => name === nameOrId || stream === nameOrId)
+      .filter(({ name, stream, laterPartitions = [] }) => [name, stream, ...laterPartitions].includes(nameOrId))
       .flatMap(({ stream, laterPartitions = [] }) => [stream, ...laterPartitions])
     // A purged stream has no name, but backups may still have it.
     if (ids.length === 0 && err instanceof StreamRemovedError && isHashId(nameOrId)) {
-      ids.push(nameOrId, ...await erasuresOf(client, nameOrId).purgedPartitions(signal))
+      ids.push(...await erasuresOf(client, nameOrId).purgedPartitions(signal))
     }
     if (ids.length === 0) {
       throw err

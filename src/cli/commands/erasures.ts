@@ -6,7 +6,7 @@ import { systemClock } from '../../base/clock.js'
 import { retry } from '../../base/retry.js'
 import { describePlace, encodeErasureFile, reportLines, toBase64, toHex } from '../../chain/index.js'
 import { lackingPartitions } from '../../chain/proofs/erasure-file.js'
-import { joinedReport } from '../../client/admin/erasure-reports.js'
+import { joinedReport, settledTogether } from '../../client/admin/erasure-reports.js'
 import { erasureStateOf } from '../../client/admin/erasure-state.js'
 import { textOption } from '../syntax/arguments.js'
 import { defineCommand } from '../command.js'
@@ -53,11 +53,14 @@ export const erasuresCommand = defineCommand(
         .option('statement', textOption('write the signed report to this file, which verify-proof --erasures checks')),
     run: ({ stream: name, reference, wait, statement }) => async ({ client, terminal, output }) => {
       const { cwd, interrupt: signal } = terminal
-      const onProgress = wait ? progressNotes(output) : undefined
-      const all: PartitionReport[] = []
-      for (const partition of (await openErased(client, name, signal)).partitions) {
-        all.push(await reportOn(partition, { reference, onProgress, signal }, statement != null))
+      const reportOnAll = async (onProgress?: GoneOptions['onProgress']): Promise<PartitionReport[]> => {
+        const reports: PartitionReport[] = []
+        for (const partition of (await openErased(client, name, signal)).partitions) {
+          reports.push(await reportOn(partition, { reference, onProgress, signal }, statement != null))
+        }
+        return reports
       }
+      const all = wait ? await settledTogether(reportOnAll, progressNotes(output)) : await reportOnAll()
       const reported = all.filter(({ erasures }) => erasures.some(({ canceled }) => canceled == null))
       if (reference != null && all.every(({ erasures }) => erasures.length === 0)) {
         throw new Error(`${name} has no erasure with the reference ${reference}. To list all, omit --reference`)

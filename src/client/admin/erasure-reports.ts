@@ -101,7 +101,7 @@ export class ErasureReports {
     return (await this.#page(0, signal, { whileRemoved: true })).length > 0
   }
 
-  /** Returns the ids of the later partitions, if this is the first one of a purged stream. @internal */
+  /** Returns the ids of all partitions of the purged stream that this one has belonged to. @internal */
   async purgedPartitions (signal: AbortSignal): Promise<readonly StreamId[]> {
     const { connector, stream } = this.#context
 
@@ -279,4 +279,27 @@ export function checkDone ({ name, state, places }: JoinedReport): void {
 
 function hasWaiting ({ places }: ErasureStatement): boolean {
   return places.some(({ state }) => state === 'waiting')
+}
+
+/**
+ * Waits for the reports of all partitions, and repeats that until none has had to wait. While one partition waits,
+ * another one whose report has already ended may get a further request.
+ *
+ * @param settleAll - waits for each partition, and passes the reports that are still in progress to its argument
+ * @internal
+ */
+export async function settledTogether<T> (
+  settleAll: (onProgress: (report: ErasureReport) => void) => Promise<T[]>,
+  onProgress: ((report: ErasureReport) => void) | undefined
+): Promise<T[]> {
+  while (true) {
+    let waits = 0
+    const all = await settleAll(report => {
+      waits++
+      onProgress?.(report)
+    })
+    if (waits === 0 || all.length === 1) {
+      return all
+    }
+  }
 }

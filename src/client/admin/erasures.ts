@@ -31,6 +31,7 @@ import type { ReaderContext } from '../read/read-plan.js'
 import type { RecordToErase } from '../validators.js'
 import type { ReadBatch } from '../read/survivor-batch.js'
 import type { ErasureReport } from './erasure-reports.js'
+import type { RequestLink } from './requests-of-erasure.js'
 import type { LatestRecord } from './uncovered-keys.js'
 
 /** how long an erasure can be canceled, unless the caller chooses another time: 24 hours, in ms */
@@ -64,12 +65,18 @@ const SIGNAL_OPTIONS = {
 }
 const blocksToErase = listOf(blockToErase)
 
-interface Submission {
+/** How a request relates to the erasure that it belongs to. @internal */
+export interface RequestRole extends Partial<RequestLink> {
+  /** set if a search has found the blocks, or none: the first height that it could see */
+  readonly searchedFrom?: Height | undefined
+  /** true if the caller has chosen this partition, and not its whole stream */
+  readonly isOfPartition?: boolean
+}
+
+interface Submission extends RequestRole {
   /** whether to refuse an erasure that would bring an earlier value of a key back */
   readonly checksKeys: boolean
   readonly dryRun?: boolean
-  /** set if a search has found the blocks, or none: the first height that it could see */
-  readonly searchedFrom?: Height | undefined
 }
 
 type ErasureContext = ReaderContext & ClientContext & {
@@ -109,19 +116,18 @@ export class PartitionErasures extends ErasureReports {
     this.#prover = prover
   }
 
-  /** Does the work of `Stream.erase`. */
-  async request (blocks: readonly RecordToErase[], options: EraseOptions = {}): Promise<Erasure> {
-    return await this.#request(blocks, options, { checksKeys: true })
+  /** Does the work of `Stream.erase`. @internal */
+  async request (blocks: readonly RecordToErase[], options: EraseOptions = {}, role?: RequestRole): Promise<Erasure> {
+    return await this.#request(blocks, options, { ...role, checksKeys: true })
   }
 
   /**
    * Like `request`, for a caller that has made sure that no earlier value of a key returns: see `uncoveredBy`.
    *
-   * @param searchedFrom - set if a search has found the blocks, or none: the first height that it could see
    * @internal
    */
-  async requestPart (blocks: readonly RecordToErase[], options: EraseOptions, searchedFrom?: Height): Promise<Erasure> {
-    return await this.#request(blocks, options, { checksKeys: false, searchedFrom })
+  async requestPart (blocks: readonly RecordToErase[], options: EraseOptions, role?: RequestRole): Promise<Erasure> {
+    return await this.#request(blocks, options, { ...role, checksKeys: false })
   }
 
   async #request (blocks: readonly RecordToErase[], options: EraseOptions, how: Submission): Promise<Erasure> {
@@ -200,7 +206,7 @@ export class PartitionErasures extends ErasureReports {
   }
 
   async #submit (blocks: readonly RecordToErase[], options: EraseOptions, how: Submission): Promise<Height> {
-    const { checksKeys, dryRun = false, searchedFrom } = how
+    const { checksKeys, dryRun = false, searchedFrom, isPartial = false, first, isOfPartition = false } = how
     const { delayMs, reference, signal } = ERASE_OPTIONS.of(options)
     const found = new Map<Height, string | undefined>()
     for (const block of blocksToErase.needed.check(blocks, 'erase: records')) {
@@ -231,7 +237,10 @@ export class PartitionErasures extends ErasureReports {
           delayMs,
           reference,
           lastHash,
-          searchedFrom
+          searchedFrom,
+          isPartial,
+          first,
+          isOfPartition
         }
       },
       signal,

@@ -8,6 +8,7 @@ import { flag, Options } from '../../base/options.js'
 import { hasKey } from '../../chain/index.js'
 import { recordKey } from '../validators.js'
 import { ERASE_TABLE } from './erasures.js'
+import { requestAsOne } from './requests-of-erasure.js'
 import { onlyGiven } from '../../base/undefined-options.js'
 import { ERASURE_HEADER } from '../../chain/records/erasure-tombstone.js'
 import { canSign } from '../authors/signing.js'
@@ -21,7 +22,7 @@ import type { Partitions } from '../partitions/partitions.js'
 import type { StreamErasure } from '../partitions/stream-erasures.js'
 import type { StreamOptions } from '../read/read-options.js'
 import type { RecordToErase } from '../validators.js'
-import type { EraseOptions } from './erasures.js'
+import type { EraseOptions, RequestRole } from './erasures.js'
 import type { AppendOptions } from '../write/write-options.js'
 import type { AppendResult } from '../write/acked-batch.js'
 
@@ -101,12 +102,11 @@ export async function eraseKey (
     erase
   )
   await inParallel(found, PARTITIONS_AT_ONCE, async one => await checkErasure(one, erase))
-  const erasures = await inParallel(found, PARTITIONS_AT_ONCE, async one => {
-    const deleted = tombstone ? await deleteKey(one, key, signal) : undefined
-    return await requestAll(deleted?.found ?? one, erase)
-  })
 
-  return erasures.flat()
+  return await requestAsOne(found, async (one, link) => {
+    const deleted = tombstone ? await deleteKey(one, key, signal) : undefined
+    return await requestAll(deleted?.found ?? one, erase, { ...link, isOfPartition: parts.isFixed })
+  })
 }
 
 /** Does the work of `Stream.eraseWhere`. */
@@ -132,7 +132,10 @@ export async function eraseWhere (
     }
   })
 
-  return (await inParallel(found, PARTITIONS_AT_ONCE, async one => await requestAll(one, erase))).flat()
+  return await requestAsOne(
+    found,
+    async (one, link) => await requestAll(one, erase, { ...link, isOfPartition: parts.isFixed })
+  )
 }
 
 /**
@@ -172,14 +175,22 @@ export async function checkSelectedKeys (
   }
 }
 
-/** Requests the erasure of these blocks, in as many requests as they need. */
+/**
+ * Requests the erasure of these blocks, in as many requests as they need.
+ *
+ * @param role - of these requests as a whole, among those in other partitions
+ */
 export async function requestAll (
   { partition, blocks, searchedFrom }: FoundBlocks,
-  options: EraseOptions
+  options: EraseOptions,
+  role: RequestRole
 ): Promise<StreamErasure[]> {
+  const requests = [...requestsFor(blocks)]
   const requested: StreamErasure[] = []
-  for (const request of requestsFor(blocks)) {
-    const erasure = await partition.erasures.requestPart(request, options, searchedFrom)
+  for (const request of requests) {
+    const isPartial = role.isPartial === true || request !== requests.at(-1)
+    const first = role.first ?? requested[0]?.height
+    const erasure = await partition.erasures.requestPart(request, options, { ...role, searchedFrom, isPartial, first })
     requested.push({ ...erasure, partition: partition.settings.partition ?? 0 })
   }
 

@@ -1,5 +1,5 @@
 import { InvalidArgumentError } from '../../base/errors.js'
-import { checkDone, joinedReport } from '../admin/erasure-reports.js'
+import { checkDone, joinedReport, settledTogether } from '../admin/erasure-reports.js'
 import { signalOf } from '../options.js'
 import type { ErasureEvidence, Height } from '../../chain/index.js'
 import type { Erasure } from '../../protocols/admin/service.js'
@@ -61,7 +61,9 @@ export class StreamErasures {
    *   It is also thrown if no recent erasure has the `reference`
    */
   async gone (options?: GoneOptions): Promise<ErasureReport> {
-    const report = checkedReport(await this.#each(options, async ({ erasures }) => await erasures.settled(options)))
+    const settleAll = async (onProgress: GoneOptions['onProgress']): Promise<ErasureReport[]> =>
+      await this.#each(options, async ({ erasures }) => await erasures.settled({ ...options, onProgress }))
+    const report = checkedReport(await settledTogether(settleAll, options?.onProgress))
     checkDone(report)
 
     return report

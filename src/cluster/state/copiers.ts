@@ -86,7 +86,8 @@ export const copiers: CatalogModule<Copiers> = {
     },
 
     copiesSearched: (part, command, context) => {
-      const { target: stream, found, since, below, end, searchedFrom, untraced, kept, keptEnd } = command
+      const { target: stream, found, foundSince = 0, since, below, end, searchedFrom, untraced, kept, keptEnd } =
+        command
       const target = part.targets.get(stream)
       const wrong = checkIsNode(context) ?? checkFound(found)
       if (wrong != null) {
@@ -104,7 +105,8 @@ export const copiers: CatalogModule<Copiers> = {
       return () => {
         const node = nodeOfPeer(context.part(members), context.author)
         // a copy, because the bytes may be a view of a whole frame
-        const report = { node, found: Uint8Array.from(found), since, below, end, searchedFrom, height: context.height }
+        const copies = { found: Uint8Array.from(found), foundSince }
+        const report = { node, ...copies, since, below, end, searchedFrom, height: context.height }
         const reports = sorted([...reportsOfOthers(target, context), report].map(one => [one.node, one]))
         part.targets.set(
           stream,
@@ -171,7 +173,7 @@ export function confirmCopies (
         ...report,
         found: encodeRuns(without(decodeRuns(report.found), runs))
       })),
-      passes: withStep(target.passes, context.height, Math.min(since, witness?.since ?? since), Math.min)
+      passes: withStep(target.passes, context.height, Math.min(since, witness?.foundSince ?? since), Math.min)
     })
   }
 }

@@ -26,9 +26,13 @@ export function namedPartitionsOf ({ laterPartitions }: Streams, { stream, genes
   return [first, ...laterPartitions.get(first) ?? []]
 }
 
-/** Returns the ids of all partitions of the stream that a purged partition has belonged to, the first one first. */
-export function purgedPartitionsOf ({ purgedPartitions }: Streams, stream: StreamId): StreamId[] {
-  for (const [first, later] of purgedPartitions) {
+/** Returns the ids of all partitions of the stream that a partition belongs to, or belonged to before its purge. */
+export function allPartitionsOf (part: Streams, stream: StreamId): StreamId[] {
+  const named = part.byId.get(stream)
+  if (named != null) {
+    return namedPartitionsOf(part, named)
+  }
+  for (const [first, later] of part.purgedPartitions) {
     if (first === stream || later.includes(stream)) {
       return [first, ...later]
     }
@@ -38,11 +42,11 @@ export function purgedPartitionsOf ({ purgedPartitions }: Streams, stream: Strea
 }
 
 /** Returns the first partition of a purged stream if it has returned, and some of the later ones haven't. */
-export function partlyReturned ({ byId, purgedPartitions }: Streams, stream: StreamId): NamedStream | undefined {
-  const named = byId.get(stream)
-  const first = named && byId.get(named.genesis.partitionOf ?? stream)
+export function partlyReturned (part: Streams, stream: StreamId): NamedStream | undefined {
+  const named = part.byId.get(stream)
+  const first = named && firstPartitionOf(part, named)
 
-  return first != null && purgedPartitions.has(first.stream) ? first : undefined
+  return first != null && part.purgedPartitions.has(first.stream) ? first : undefined
 }
 
 /**

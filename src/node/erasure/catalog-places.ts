@@ -3,13 +3,12 @@ import { describeRetained, THE_STREAM } from '../../actors/maintenance/data-plac
 import { startHeightOf, wholePipelineName } from '../../chain/index.js'
 import { backups, labeledBackups } from '../../cluster/state/backups.js'
 import { partOf } from '../../cluster/state/catalog-state.js'
-import { isPending } from '../../cluster/state/erasures.js'
+import { erasures, isPending, referenceOf } from '../../cluster/state/erasures.js'
 import { mayHaveUnlisted, members } from '../../cluster/state/members.js'
 import { restores } from '../../cluster/state/restores.js'
 import { hasMissedRecords, returns } from '../../cluster/state/returns.js'
 import { NOTHING_SEARCHED } from '../../protocols/admin/nothing-searched.js'
 import { UNLISTED } from '../../protocols/admin/unlisted-places.js'
-import { referenceOf } from './covered-request.js'
 import type { DataPlace, PlaceEntry } from '../../actors/maintenance/data-place.js'
 import type { StreamHeads } from '../../actors/sealed/stream-heads.js'
 import type { StreamId } from '../../chain/index.js'
@@ -32,7 +31,7 @@ export interface CatalogPlacesOptions {
   readonly heads: Pick<StreamHeads, 'of'>
 }
 
-/** The requests that are still pending, and those whose search has to be repeated. */
+/** The requests that are still pending, and those that have to be repeated. */
 export class Requests implements DataPlace {
   readonly #options: CatalogPlacesOptions
   readonly #merged: MergedRequests
@@ -48,6 +47,7 @@ export class Requests implements DataPlace {
 
     return [
       ...this.#pending(root!),
+      ...this.#interrupted(new Set([root!, ...searchable])),
       ...this.#toRepeat(root!, `Repeat the erasure ${SAME_REFERENCE}`),
       ...searchable.flatMap(target => this.#toRepeat(target, ERASE_THERE))
     ]
@@ -66,6 +66,17 @@ export class Requests implements DataPlace {
         until
       }
     ))
+  }
+
+  #interrupted (streams: ReadonlySet<StreamId>): PlaceEntry[] {
+    const { all, partial } = partOf(this.#options.catalog.state, erasures)
+
+    return [...partial].flatMap(([request, first]): PlaceEntry[] => {
+      const { stream, reference } = all.get(request)!
+      const option = `--reference ${referenceOf({ height: first, reference })}`
+      const detail = `its erasure hasn't reached all records. Unless its command still runs, repeat it with ${option}`
+      return streams.has(stream) ? [{ kind: 'stream', stream, request, state: 'action', detail }] : []
+    })
   }
 
   #toRepeat (stream: StreamId, remedy: string): PlaceEntry[] {
@@ -128,7 +139,7 @@ export class Targets implements DataPlace {
     const own = graph.target(about)!.reports.find(report => report.node === node && report.found.length > 0)
     const unconfirmed = own == null || catalog.isPurged(about)
       ? []
-      : graph.to(about).map(({ source }) => ({ ...place, stream: source, since: own.since }))
+      : graph.to(about).map(({ source }) => ({ ...place, stream: source, since: own.foundSince }))
 
     return [...open, ...unconfirmed]
   }
@@ -212,18 +223,20 @@ export class Backups implements DataPlace {
   entries (streams: readonly StreamId[]): PlaceEntry[] {
     const { catalog } = this.#options
 
-    return labeledBackups(partOf(catalog.state, backups)).flatMap(({ label, isStandby, erasures }): PlaceEntry[] => {
-      const { erasedBelow: since = 0, left = [] } = erasures ?? {}
-      const place = { kind: 'backup', name: `the ${isStandby ? 'standby' : 'backup'} ${label}` } as const
-      const detail = 'its next run erases the data. If it was deleted, an operator has to run catenary backup forget'
-      const behind = streams.filter(stream => (catalog.lastDue.get(stream) ?? -1) >= since)
+    return labeledBackups(partOf(catalog.state, backups)).flatMap(
+      ({ label, isStandby, erasures: reported }): PlaceEntry[] => {
+        const { erasedBelow: since = 0, left = [] } = reported ?? {}
+        const place = { kind: 'backup', name: `the ${isStandby ? 'standby' : 'backup'} ${label}` } as const
+        const detail = 'its next run erases the data. If it was deleted, an operator has to run catenary backup forget'
+        const behind = streams.filter(stream => (catalog.lastDue.get(stream) ?? -1) >= since)
 
-      return [
-        { ...place, state: 'done', detail: 'no run has the data' },
-        ...behind.map((stream): PlaceEntry => ({ ...place, state: 'waiting', stream, since, detail })),
-        ...left.map(one => ({ ...place, since: one.since, ...describeLeft(one, catalog.state.cluster) }))
-      ]
-    })
+        return [
+          { ...place, state: 'done', detail: 'no run has the data' },
+          ...behind.map((stream): PlaceEntry => ({ ...place, state: 'waiting', stream, since, detail })),
+          ...left.map(one => ({ ...place, since: one.since, ...describeLeft(one, catalog.state.cluster) }))
+        ]
+      }
+    )
   }
 }
 

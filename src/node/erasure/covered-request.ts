@@ -1,25 +1,42 @@
-import type { Height } from '../../chain/index.js'
+import type { Height, StreamId } from '../../chain/index.js'
 import type { Erasure } from '../../cluster/state/erasures.js'
 
 /** What a report has to know of a request. */
-export type CoveredRequest = Pick<
-  Erasure,
-  'height' | 'stream' | 'blocks' | 'reference' | 'requestedAt' | 'due' | 'searchedFrom' | 'copiesSince'
->
+export type CoveredRequest =
+  Pick<
+    Erasure,
+    | 'height'
+    | 'stream'
+    | 'blocks'
+    | 'reference'
+    | 'requestedAt'
+    | 'due'
+    | 'searchedFrom'
+    | 'copiesSince'
+    | 'isOfPartition'
+  > &
+  {
+    /** only for a merged request: true if its erasure lacked its last request when it became due */
+    readonly isPartial?: boolean | undefined
+  }
 
 /**
- * Returns the reference under which a person repeats or answers a request. Requests without a reference must not share
- * one, because an erasure would then settle the lines about another person.
- */
-export function referenceOf ({ height, reference }: CoveredRequest): string {
-  return reference === '' ? `erasure-${height}` : reference
-}
-
-/**
+ * Returns true if these requests have searched all the partitions, in one complete search or in one for each.
  * Only a search covers the records that its stream has lost. A list of heights leaves them in files and backups.
  *
- * @param trimmedTo - only accepts a search that has followed a trim to this height
+ * @param trimmedTo - only accepts a search that has followed a trim of the one partition to this height
  */
-export function isSearch ({ searchedFrom }: CoveredRequest, trimmedTo: Height = 0): boolean {
-  return searchedFrom != null && searchedFrom >= trimmedTo
+export function haveSearched (
+  requests: readonly CoveredRequest[],
+  partitions: readonly StreamId[],
+  trimmedTo?: Height
+): boolean {
+  const searches = requests.filter(({ searchedFrom = -1 }) => searchedFrom >= (trimmedTo ?? 0))
+  if (searches.length === 0 || trimmedTo != null) {
+    return searches.length > 0
+  }
+  const complete = searches.filter(({ isPartial = false }) => !isPartial)
+  const searched = new Set(complete.map(({ stream }) => stream))
+
+  return complete.some(({ isOfPartition = false }) => !isOfPartition) || partitions.every(one => searched.has(one))
 }

@@ -2,10 +2,10 @@
  * Decides which of a partition's erasures the entry of a place concerns. That keeps an erasure done while later ones
  * are in progress. An entry may be about a stream with copies, whose erasures became due later than the originals.
  */
-import { isPending } from '../../cluster/state/erasures.js'
+import { isPending, referenceOf } from '../../cluster/state/erasures.js'
 import { stepsSince } from '../../cluster/state/steps.js'
 import { isMerged } from '../../protocols/admin/merged-erasure.js'
-import { isSearch, referenceOf } from './covered-request.js'
+import { haveSearched } from './covered-request.js'
 import { copyPathOf, SearchTimes } from './search-times.js'
 import type { PlaceEntry } from '../../actors/maintenance/data-place.js'
 import type { Height, StreamId } from '../../chain/index.js'
@@ -110,7 +110,7 @@ export class ErasureCoverage {
     const partitions = named.filter(stream => trimmedTo == null || stream === about)
     const graph = this.#catalog.copyGraph()
     const path = copyPathOf(graph, this.#root, entry.stream!, named)
-    const times = new SearchTimes(graph, path, stream => this.#requestsOf(stream).filter(one => !isMerged(one)))
+    const times = new SearchTimes(graph, path, stream => this.#recentOf(stream))
     const originals = covered.erasures
       .flatMap(one => isMerged(one) ? this.#unmerged(one, covered, path, partitions) : one)
     const byReference = Map.groupBy(
@@ -127,7 +127,7 @@ export class ErasureCoverage {
       const after = all.reduce((last, { canceled = -1 }) => Math.max(last, canceled), times.after(original))
       if (after === Infinity) {
         postponed.push(original)
-      } else if (!alike.some(request => isSearch(request, trimmedTo) && request.height > after)) {
+      } else if (!haveSearched(alike.filter(({ height }) => height > after), partitions, trimmedTo)) {
         unsettled.push(original)
       }
       for (const request of alike.filter(({ height }) => height !== original.height)) {
@@ -166,7 +166,7 @@ export class ErasureCoverage {
       this.#followUps.push({ request, original: merged })
     }
 
-    return this.#merged.unanswered(path, partitions, entry.trimmedTo)
+    return this.#merged.unanswered(path, stream => this.#recentOf(stream), partitions, entry.trimmedTo)
       .filter(({ due }) => due! >= since && due! < (entry.below ?? Infinity))
   }
 
@@ -215,6 +215,10 @@ export class ErasureCoverage {
     }
 
     return sinces
+  }
+
+  #recentOf (stream: StreamId): Erasure[] {
+    return this.#requestsOf(stream).filter(one => !isMerged(one))
   }
 
   #requestsOf (stream: StreamId): readonly Erasure[] {

@@ -3,7 +3,9 @@ import { THE_STREAM } from '../../actors/maintenance/data-place.js'
 import { formatCount } from '../../base/format-count.js'
 import { digestOfErasures, groupOfStream, groupStreamName, kindOf, wholeNameOf } from '../../chain/index.js'
 import { LEFT_MAX } from '../../chain/pb/options.pb.js'
-import { purgedPartitionsOf } from '../../cluster/state/partitions.js'
+import { partOf } from '../../cluster/state/catalog-state.js'
+import { erasures } from '../../cluster/state/erasures.js'
+import { allPartitionsOf } from '../../cluster/state/partitions.js'
 import { AwaitedStreams, Backups, FormerNodes, Requests, Targets } from './catalog-places.js'
 import { ErasureCoverage, reportedErasures } from './erasure-coverage.js'
 import { MergedRequests } from './merged-requests.js'
@@ -60,7 +62,7 @@ export class ErasureReporter {
     const erasuresDigest = this.#digestOf(stream, reference == null ? undefined : due)
     const erasedPartitions = coverage.erasures.length === 0 ? 0 : 1 + this.#otherErasedPartitions(stream, reference)
     // The catalog is asked first. A copy that it counts as found is then certain to be among this node's own work.
-    const shared = this.inCatalog(coverage)
+    const shared = [...this.inCatalog(coverage), ...this.#omittedOriginal(stream, reference)]
     const own = new Set(coverage.erasures.length === 0 ? [] : await eraser.entries(coverage.streams))
     const records = formatCount(due.reduce((sum, { blocks }) => sum + blocks, 0), 'record')
     const detail = `${records}, on ${formatCount(members.nodes().length, 'node')}`
@@ -90,11 +92,22 @@ export class ErasureReporter {
     return this.#places.flatMap(place => place.entries(streams))
   }
 
+  /** `erasure-N` repeats a request without a reference, which a report by that reference doesn't cover. */
+  #omittedOriginal (stream: StreamId, reference: string | undefined): PlaceEntry[] {
+    const { catalog } = this.#options
+    const [, digits] = /^erasure-(\d+)$/.exec(reference ?? '') ?? []
+    const original = partOf(catalog.state, erasures).all.get(Number(digits))
+    if (original?.reference !== '' || !allPartitionsOf(catalog.allStreams, stream).includes(original.stream)) {
+      return []
+    }
+    const detail = "it has no reference, so this report doesn't cover it. Ask for the report without a reference"
+
+    return [{ kind: 'request', name: `the request ${original.height}`, state: 'action', detail }]
+  }
+
   #otherErasedPartitions (stream: StreamId, reference: string | undefined): number {
     const { catalog } = this.#options
-    const all = catalog.isPurged(stream)
-      ? purgedPartitionsOf(catalog.allStreams, stream)
-      : catalog.partitionsOf(stream).map(named => named.stream)
+    const all = allPartitionsOf(catalog.allStreams, stream)
 
     return all.filter(other => other !== stream && reportedErasures(catalog, other, reference).length > 0).length
   }
@@ -112,7 +125,7 @@ export class ErasureReporter {
 
   #placeOf (covered: CoveredEntry, root: StreamId, reader: string, isOwn: boolean): StatedPlace {
     const { access, catalog } = this.#options
-    const { entry, erasures, since, isSelective } = covered
+    const { entry, erasures: concerned, since, isSelective } = covered
     const { kind, state, until } = entry
     const named = entry.about ?? entry.stream ?? root
     const about = catalog.byStream(named)?.genesis.companionOf ?? named
@@ -123,7 +136,7 @@ export class ErasureReporter {
     const name = entry.name ?? (about === root ? catalog.ownNameOf(root) ?? root : wholeName)
     // The name of a pipeline says as much as that of its target.
     const detail = state === 'done' && !isVisible ? 'the copies' : entry.detail.replaceAll(THE_STREAM, () => wholeName)
-    const only = isSelective && erasures.length <= LEFT_MAX ? erasures.map(({ height }) => height) : []
+    const only = isSelective && concerned.length <= LEFT_MAX ? concerned.map(({ height }) => height) : []
 
     return { kind, name, state, detail, until, isOwn, since, only }
   }
@@ -133,7 +146,7 @@ export class ErasureReporter {
     const { catalog } = this.#options
     const named = catalog.byStream(stream)
     if (named == null) {
-      return purgedPartitionsOf(catalog.allStreams, stream)[0]!
+      return allPartitionsOf(catalog.allStreams, stream)[0]!
     }
     const name = this.#wholeNameOf(stream)
 

@@ -5,10 +5,10 @@
 import { countOf } from '../../chain/heights.js'
 import { decodeRuns } from '../../chain/run-codec.js'
 import { partOf } from '../../cluster/state/catalog-state.js'
-import { erasures } from '../../cluster/state/erasures.js'
+import { erasures, referenceOf } from '../../cluster/state/erasures.js'
 import { hasMissedRecords, returns } from '../../cluster/state/returns.js'
 import { NOTHING_SEARCHED } from '../../protocols/admin/nothing-searched.js'
-import { isSearch, referenceOf } from './covered-request.js'
+import { haveSearched } from './covered-request.js'
 import { SearchTimes } from './search-times.js'
 import type { Height, StreamId } from '../../chain/index.js'
 import type { CatalogActor } from '../../cluster/catalog.js'
@@ -29,24 +29,36 @@ export class MergedRequests {
     this.#catalog = catalog
   }
 
-  /** Returns the root's merged requests that no merged request in these partitions of a target answers. */
-  unanswered (path: CopyPath, partitions: readonly StreamId[], trimmedTo?: Height): readonly CoveredRequest[] {
+  /**
+   * Returns the root's merged requests that no merged request in these partitions of a target answers.
+   *
+   * @param recentOf - returns a stream's requests that are neither merged nor canceled
+   */
+  unanswered (
+    path: CopyPath,
+    recentOf: (stream: StreamId) => readonly CoveredRequest[],
+    partitions: readonly StreamId[],
+    trimmedTo?: Height
+  ): readonly CoveredRequest[] {
     const { root, upstream, inCycle } = path
+    const late = this.#lateRequests(path, recentOf)
     const counts = [...upstream, ...partitions].map(one => this.#countOf(one))
     const [source] = upstream
     const name = `${root} ${source} ${partitions[0]} ${trimmedTo == null}`
+    const inputs = `${counts.join()} ${late.map(({ height }) => height).join()} ${inCycle.size} ${trimmedTo}`
 
-    return this.#recall(name, `${counts.join()} ${inCycle.size} ${trimmedTo}`, () => {
-      const newest = new Map<string, CoveredRequest>()
-      const requests = partitions.flatMap(partition => this.#read(partition))
-      for (const request of requests.filter(one => isSearch(one, trimmedTo))) {
-        if (request.height > (newest.get(request.reference)?.height ?? -1)) {
-          newest.set(request.reference, request)
-        }
-      }
+    return this.#recall(name, inputs, () => {
+      const answers = Map.groupBy(partitions.flatMap(partition => this.#read(partition)), ({ reference }) => reference)
       const originals = this.#read(root)
-      const times = new SearchTimes(this.#catalog.copyGraph(), path, one => one === root ? originals : this.#read(one))
-      return originals.filter(original => (newest.get(referenceOf(original))?.height ?? -1) <= times.after(original))
+      const times = new SearchTimes(this.#catalog.copyGraph(), path, stream => {
+        const merged = stream === root ? originals : this.#read(stream)
+        return [...merged, ...late.filter(one => one.stream === stream)]
+      })
+      return originals.filter(original => {
+        const after = times.after(original)
+        const later = (answers.get(referenceOf(original)) ?? []).filter(({ height }) => height > after)
+        return !haveSearched(later, partitions, trimmedTo)
+      })
     })
   }
 
@@ -64,10 +76,25 @@ export class MergedRequests {
     }
 
     return this.#recall(stream, `${this.#countOf(stream)} ${returnedAt}`, () => {
-      const searches = this.#read(stream).filter(one => isSearch(one))
+      const searches = this.#read(stream).filter(({ searchedFrom }) => searchedFrom != null)
       return [...new Map(searches.map(search => [referenceOf(search), search])).values()]
         .filter(search => search.searchedFrom === NOTHING_SEARCHED || hasMissedRecords(returned, search))
     })
+  }
+
+  /** Returns the few recent requests on a path that may belong to merged ones, and then outdate their answers. */
+  #lateRequests (
+    { root, upstream }: CopyPath,
+    recentOf: (stream: StreamId) => readonly CoveredRequest[]
+  ): CoveredRequest[] {
+    const { merged } = partOf(this.#catalog.state, erasures)
+    const mergedDue = [...upstream].reduce((last, stream) => Math.max(last, merged.get(stream)?.due ?? -1), -1)
+    // A recent request in the root needs an answer of its own, and a request without a reference answers nothing.
+    const irrelevant = new Set(['', ...recentOf(root).map(({ reference }) => reference)])
+
+    return [...upstream].flatMap(stream => recentOf(stream)).filter(({ copiesSince, reference }) =>
+      copiesSince == null ? !irrelevant.has(reference) : copiesSince <= mergedDue
+    )
   }
 
   #recall (name: string, inputs: string, select: () => readonly CoveredRequest[]): readonly CoveredRequest[] {

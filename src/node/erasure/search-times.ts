@@ -3,7 +3,7 @@
  * search has to follow every erasure of the person's records on the way to that target, also those by the nodes.
  */
 import { firstIndexIn } from '../../base/first-index.js'
-import { referenceOf } from './covered-request.js'
+import { referenceOf } from '../../cluster/state/erasures.js'
 import type { Height, StreamId } from '../../chain/index.js'
 import type { CopyGraph } from '../../cluster/copy-graph.js'
 import type { CoveredRequest } from './covered-request.js'

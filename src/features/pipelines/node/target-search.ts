@@ -277,7 +277,7 @@ export class TargetSearch {
     if (confirmed.length === 0 || isSplit) {
       const found = encodeRuns(runsOf(heights))
       if (own == null || without(runsOf(heights), decodeRuns(own.found)).length > 0) {
-        await this.#report({ found, since: Math.min(since, own?.found.length ? own.since : since) })
+        await this.#report({ found, foundSince: Math.min(since, own?.found.length ? own.foundSince : since) })
         return 'more'
       }
       return 'unfinished'
@@ -371,11 +371,9 @@ export class TargetSearch {
   async #report (changes: Partial<CopiesSearched>): Promise<void> {
     const { since = 0, below = 0, end = 0, searchedFrom } = this.#reports().own ?? {}
     const nothing = { found: new Uint8Array(0), untraced: [], kept: [], keptEnd: 0 }
-    const isKept = changes.below == null && below > this.#options.catalog.copyGraph().searchedBelow(this.#stream)
-    const report = { target: this.#stream, ...nothing, since, below, end, searchedFrom, ...changes }
 
     await this.#options.catalogStream.submit({
-      copiesSearched: isKept ? { ...report, since: Math.min(since, report.since) } : report
+      copiesSearched: { target: this.#stream, ...nothing, since, below, end, searchedFrom, ...changes }
     })
   }
 

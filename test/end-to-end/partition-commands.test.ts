@@ -139,7 +139,7 @@ describe('the commands, for a stream with partitions', () => {
     expect(await (await (await cluster.connect()).openStream('people')).erasures.list()).to.deep.equal([])
 
     // A partition may also refuse its request after the check has passed.
-    const undo = patch(PartitionErasures.prototype, 'checkPart', () => async () => {})
+    const undo = patch(PartitionErasures.prototype, 'checkPart', () => async () => 0)
     const { code, stderr } = await run('stream erase people --record-key a').finally(undo)
 
     expect(code).to.equal(1)

@@ -1,10 +1,12 @@
 /** A person's search only settles a target if no record can have been copied there since, and no request is missing. */
 import { expect } from 'chai'
+import { CatalogClient } from '../../src/client/admin/catalog-client.js'
 import { backup, restore } from '../../src/features/backup/index.js'
 import { eventually } from '../cluster/eventually.js'
 import { mountStore } from '../cluster/memory-directory.js'
 import { runCommand } from '../cluster/run-command.js'
 import { VirtualCluster } from '../cluster/virtual-cluster.js'
+import { patch } from '../simulation/patch.js'
 import type { Client, Stream } from '../../src/api/surface.js'
 import type { MemoryStore } from '../features/archive/memory-store.js'
 
@@ -104,6 +106,41 @@ describe("a person's search in a target", () => {
     await shipments.eraseKey('ada', ADA)
     expect(await outcome()).to.deep.equal(['done', false])
   })
+
+  const SEARCHES: Record<string, () => Promise<unknown>> = {
+    'eraseKey': async () => await shipments.eraseKey('ada', ADA),
+    'the command': async () =>
+      await runCommand(cluster, ['stream', 'erase', 'shipments', '--record-key', 'ada', '--reference', 'ada', '--now'])
+  }
+  for (const [name, search] of Object.entries(SEARCHES)) {
+    it(`by ${name} doesn't count if it began before the erasure was due, and is confirmed afterwards`, async () => {
+      await transact(orders, shipments)
+      await orders.append({ key: 'ada', value: SECRET })
+      const confirmed = Promise.withResolvers<void>()
+      const undo = patch(
+        CatalogClient.prototype,
+        'command',
+        command =>
+          async function (this: CatalogClient, ...args: Parameters<CatalogClient['command']>) {
+            if (args[0].erasureRequested != null && args[2]?.dryRun !== true) {
+              await confirmed.promise
+            }
+            return await command.apply(this, args)
+          }
+      )
+      const searching = search()
+      await cluster.sleep(WORK_MS)
+      undo()
+      await transact(orders, shipments)
+      await orders.eraseKey('ada', ADA)
+      confirmed.resolve()
+      await searching
+      expect(await outcome()).to.deep.equal(['your action', true])
+
+      await search()
+      expect(await outcome()).to.deep.equal(['done', false])
+    })
+  }
 
   it("still counts after the nodes have erased other people's copies in its source", async () => {
     const invoices = await client.createStream('invoices', RECORDS)

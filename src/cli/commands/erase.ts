@@ -11,8 +11,8 @@ import {
   requestAll,
   searchKey,
   searchSelector,
-  withCoverage,
-  worthRequests
+  searchStream,
+  withCoverage
 } from '../../client/admin/key-erasure.js'
 import { requestAsOne } from '../../client/admin/requests-of-erasure.js'
 import { NOTHING_SEARCHED } from '../../protocols/admin/nothing-searched.js'
@@ -161,9 +161,10 @@ async function eraseBlocks (
 ): Promise<NamedErasure[]> {
   const { selector, key, now, reference } = plan
   const signal = terminal.interrupt
+  const options = { reference, ...now ? { delayMs: 0 } : {}, signal }
   const found = selector == null
-    ? await listedBlocks(stream, plan, terminal)
-    : await worthRequests(await searchedBlocks(stream, { key, selector }, signal), { reference, signal })
+    ? await listedBlocks(stream, plan, options, terminal)
+    : await searchedBlocks(stream, { key, selector }, options)
   for (const { partition, blocks } of found) {
     if (selector == null) {
       await partition.erasures.checkKeys(blocks.map(({ height }) => height), signal)
@@ -182,7 +183,6 @@ async function eraseBlocks (
   }
   await confirm(plan, terminal)
 
-  const options = { reference, ...now ? { delayMs: 0 } : {}, signal }
   // A refused erasure must not delete a key, and the other partitions' requests must not make it look complete.
   for (const one of found) {
     await checkErasure(one, options)
@@ -299,17 +299,21 @@ function nextStepOf ({ height, name, due, dueAt }: NamedErasure, awaited = name)
 }
 
 /** Returns the blocks that the arguments name. With `--searched`, they count as the result of a search. */
-async function listedBlocks (stream: Stream, plan: ErasePlan, terminal: Terminal): Promise<FoundBlocks[]> {
+async function listedBlocks (
+  stream: Stream,
+  plan: ErasePlan,
+  options: EraseOptions,
+  terminal: Terminal
+): Promise<FoundBlocks[]> {
   const named = await namedBlocks(stream, plan, terminal)
   if (!plan.searched) {
     return named
   }
-  const found = await stream.parts.each(async partition => {
+
+  return await searchStream(stream.parts, options, async partition => {
     const blocks = named.filter(one => one.partition.id === partition.id).flatMap(one => one.blocks)
     return await withCoverage(partition, blocks.sort((a, b) => a.height - b.height), terminal.interrupt)
   })
-
-  return await worthRequests(found, { reference: plan.reference, signal: terminal.interrupt })
 }
 
 /** Returns the blocks that the arguments name, which may be in several partitions. */
@@ -332,15 +336,19 @@ async function namedBlocks (
 async function searchedBlocks (
   stream: Stream,
   { key, selector }: { readonly key: Uint8Array | undefined, readonly selector: Selector },
-  signal: AbortSignal
+  options: EraseOptions
 ): Promise<FoundBlocks[]> {
+  const { signal } = options
   if (stream.settings.content !== 'records') {
     const flag = key == null ? '--header' : '--record-key'
     throw new UsageError(`${flag}: ${stream.name} is a stream of bytes, whose records have no keys or headers`)
   }
 
-  return await stream.parts.each(async partition =>
-    key == null ? await searchSelector(partition, selector, signal) : await searchKey(partition, key, signal)
+  return await searchStream(
+    stream.parts,
+    options,
+    async partition =>
+      key == null ? await searchSelector(partition, selector, signal) : await searchKey(partition, key, signal)
   )
 }
 

@@ -69,6 +69,8 @@ const blocksToErase = listOf(blockToErase)
 export interface RequestRole extends Partial<RequestLink> {
   /** set if a search has found the blocks, or none: the first height that it could see */
   readonly searchedFrom?: Height | undefined
+  /** the end of the catalog before that search began */
+  readonly searchedAt?: Height | undefined
   /** true if the caller has chosen this partition, and not its whole stream */
   readonly isOfPartition?: boolean
 }
@@ -139,9 +141,9 @@ export class PartitionErasures extends ErasureReports {
     await this.#submit(blocks, options, { checksKeys: true, dryRun: true })
   }
 
-  /** Throws what `requestPart` would throw, and changes nothing. @internal */
-  async checkPart (blocks: readonly RecordToErase[], options: EraseOptions, searchedFrom?: Height): Promise<void> {
-    await this.#submit(blocks, options, { checksKeys: false, dryRun: true, searchedFrom })
+  /** Throws what `requestPart` would throw, and changes nothing. Returns the end of the catalog. @internal */
+  async checkPart (blocks: readonly RecordToErase[], options: EraseOptions, searchedFrom?: Height): Promise<Height> {
+    return await this.#submit(blocks, options, { checksKeys: false, dryRun: true, searchedFrom })
   }
 
   /**
@@ -206,7 +208,8 @@ export class PartitionErasures extends ErasureReports {
   }
 
   async #submit (blocks: readonly RecordToErase[], options: EraseOptions, how: Submission): Promise<Height> {
-    const { checksKeys, dryRun = false, searchedFrom, isPartial = false, first, isOfPartition = false } = how
+    const { checksKeys, dryRun = false, searchedFrom, searchedAt, isPartial = false, first, isOfPartition = false } =
+      how
     const { delayMs, reference, signal } = ERASE_OPTIONS.of(options)
     const found = new Map<Height, string | undefined>()
     for (const block of blocksToErase.needed.check(blocks, 'erase: records')) {
@@ -238,6 +241,7 @@ export class PartitionErasures extends ErasureReports {
           reference,
           lastHash,
           searchedFrom,
+          searchedAt,
           isPartial,
           first,
           isOfPartition

@@ -72,6 +72,8 @@ export interface FoundBlocks {
   readonly blocks: NamedBlocks
   /** set if a search has found the blocks: the first height that it could see */
   readonly searchedFrom?: Height | undefined
+  /** the end of the catalog before that search began */
+  readonly searchedAt?: Height | undefined
   /** true if the partition has lost records, by a trim, a compaction or a recovery */
   readonly hasUnsearched?: boolean
 }
@@ -97,10 +99,7 @@ export async function eraseKey (
   }
   // All partitions are searched. A key has records in several of them if partitions were added, or if a writer has
   // chosen the partition itself.
-  const found = await worthRequests(
-    await parts.eachCurrent(signal, async partition => await searchKey(partition, key, signal)),
-    erase
-  )
+  const found = await searchStream(parts, erase, async partition => await searchKey(partition, key, signal))
   await inParallel(found, PARTITIONS_AT_ONCE, async one => await checkErasure(one, erase))
 
   return await requestAsOne(found, async (one, link) => {
@@ -121,10 +120,7 @@ export async function eraseWhere (
   if (selector.some(clause => clause.length === 0)) {
     throw new InvalidArgumentError('eraseWhere: {} would select all records. Give each clause a key or a header')
   }
-  const found = await worthRequests(
-    await parts.eachCurrent(signal, async partition => await searchSelector(partition, selector, signal)),
-    erase
-  )
+  const found = await searchStream(parts, erase, async partition => await searchSelector(partition, selector, signal))
   await inParallel(found, PARTITIONS_AT_ONCE, async one => {
     await checkErasure(one, erase)
     if (!asEvents) {
@@ -139,11 +135,26 @@ export async function eraseWhere (
 }
 
 /**
+ * Searches each partition, and returns those that get a request. A dry run comes first, because a report has to know
+ * which erasures were due when the search began. Until then, their records could still be copied to this stream.
+ */
+export async function searchStream (
+  parts: Partitions,
+  options: EraseOptions,
+  search: (partition: Partition) => Promise<FoundBlocks>
+): Promise<FoundBlocks[]> {
+  const searchedAt = await parts.first.erasures.checkPart([], options, 0)
+  const found = await parts.eachCurrent(options.signal, async partition => ({ ...await search(partition), searchedAt }))
+
+  return await worthRequests(found, options)
+}
+
+/**
  * Returns the partitions that get a request after a search. A partition without such records needs one if it has lost
  * records, which may have been the person's, or if the request may repeat one that couldn't search the partition. If no
  * partition needs one, the first records that nothing was found.
  */
-export async function worthRequests (
+async function worthRequests (
   found: readonly FoundBlocks[],
   { reference, signal }: Pick<EraseOptions, 'reference' | 'signal'>
 ): Promise<FoundBlocks[]> {
@@ -181,7 +192,7 @@ export async function checkSelectedKeys (
  * @param role - of these requests as a whole, among those in other partitions
  */
 export async function requestAll (
-  { partition, blocks, searchedFrom }: FoundBlocks,
+  { partition, blocks, searchedFrom, searchedAt }: FoundBlocks,
   options: EraseOptions,
   role: RequestRole
 ): Promise<StreamErasure[]> {
@@ -190,7 +201,8 @@ export async function requestAll (
   for (const request of requests) {
     const isPartial = role.isPartial === true || request !== requests.at(-1)
     const first = role.first ?? requested[0]?.height
-    const erasure = await partition.erasures.requestPart(request, options, { ...role, searchedFrom, isPartial, first })
+    const own = { ...role, searchedFrom, searchedAt, isPartial, first }
+    const erasure = await partition.erasures.requestPart(request, options, own)
     requested.push({ ...erasure, partition: partition.settings.partition ?? 0 })
   }
 
@@ -261,7 +273,7 @@ export async function checkErasure (
  * undefined if the search has found no record, or if the partition has no key index, or is locked.
  */
 export async function deleteKey (
-  { partition, blocks }: FoundBlocks,
+  { partition, blocks, searchedAt }: FoundBlocks,
   key: Uint8Array,
   signal: AbortSignal | undefined
 ): Promise<DeletedKey | undefined> {
@@ -283,7 +295,7 @@ export async function deleteKey (
   const all = [...blocks, ...await blocksOfKey(partition, key, since)]
   const found = await partition.context.calls.run(signal, async signal => await withCoverage(partition, all, signal))
 
-  return { height, found }
+  return { height, found: { ...found, searchedAt } }
 }
 
 /**

@@ -47,7 +47,7 @@ export class Requests implements DataPlace {
 
     return [
       ...this.#pending(root!),
-      ...this.#interrupted(new Set([root!, ...searchable])),
+      ...this.#interrupted(root!, new Set(searchable)),
       ...this.#toRepeat(root!, `Repeat the erasure ${SAME_REFERENCE}`),
       ...searchable.flatMap(target => this.#toRepeat(target, ERASE_THERE))
     ]
@@ -68,14 +68,18 @@ export class Requests implements DataPlace {
     ))
   }
 
-  #interrupted (streams: ReadonlySet<StreamId>): PlaceEntry[] {
-    const { all, partial } = partOf(this.#options.catalog.state, erasures)
+  #interrupted (root: StreamId, targets: ReadonlySet<StreamId>): PlaceEntry[] {
+    const { all, merged, partial } = partOf(this.#options.catalog.state, erasures)
 
-    return [...partial].flatMap(([request, first]): PlaceEntry[] => {
-      const { stream, reference } = all.get(request)!
-      const option = `--reference ${referenceOf({ height: first, reference })}`
+    return [...partial.values()].flatMap(({ height: request, stream, reference }): PlaceEntry[] => {
+      const option = `--reference ${reference}`
       const detail = `its erasure hasn't reached all records. Unless its command still runs, repeat it with ${option}`
-      return streams.has(stream) ? [{ kind: 'stream', stream, request, state: 'action', detail }] : []
+      const place = { kind: 'stream', stream, state: 'action', detail } as const
+      if (all.has(request)) {
+        return stream === root || targets.has(stream) ? [{ ...place, request }] : []
+      }
+      // A target needs no such entry, because its merged partial requests don't count as a search.
+      return stream === root ? [{ ...place, below: merged.get(root)!.due + 1 }] : []
     })
   }
 

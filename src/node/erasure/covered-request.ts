@@ -12,6 +12,7 @@ export type CoveredRequest =
     | 'requestedAt'
     | 'due'
     | 'searchedFrom'
+    | 'searchedAt'
     | 'copiesSince'
     | 'isOfPartition'
   > &
@@ -19,6 +20,11 @@ export type CoveredRequest =
     /** only for a merged request: true if its erasure lacked its last request when it became due */
     readonly isPartial?: boolean | undefined
   }
+
+/** Returns the requests whose searches began after a height in the catalog. A person may confirm one much later. */
+export function begunAfter (requests: readonly CoveredRequest[], after: Height): CoveredRequest[] {
+  return requests.filter(({ height, searchedAt = height }) => searchedAt > after)
+}
 
 /**
  * Returns true if these requests have searched all the partitions, in one complete search or in one for each.

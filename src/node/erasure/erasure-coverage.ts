@@ -5,7 +5,7 @@
 import { isPending, referenceOf } from '../../cluster/state/erasures.js'
 import { stepsSince } from '../../cluster/state/steps.js'
 import { isMerged } from '../../protocols/admin/merged-erasure.js'
-import { haveSearched } from './covered-request.js'
+import { begunAfter, haveSearched } from './covered-request.js'
 import { copyPathOf, SearchTimes } from './search-times.js'
 import type { PlaceEntry } from '../../actors/maintenance/data-place.js'
 import type { Height, StreamId } from '../../chain/index.js'
@@ -127,7 +127,7 @@ export class ErasureCoverage {
       const after = all.reduce((last, { canceled = -1 }) => Math.max(last, canceled), times.after(original))
       if (after === Infinity) {
         postponed.push(original)
-      } else if (!haveSearched(alike.filter(({ height }) => height > after), partitions, trimmedTo)) {
+      } else if (!haveSearched(begunAfter(alike, after), partitions, trimmedTo)) {
         unsettled.push(original)
       }
       for (const request of alike.filter(({ height }) => height !== original.height)) {

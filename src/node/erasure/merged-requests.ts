@@ -8,7 +8,7 @@ import { partOf } from '../../cluster/state/catalog-state.js'
 import { erasures, referenceOf } from '../../cluster/state/erasures.js'
 import { hasMissedRecords, returns } from '../../cluster/state/returns.js'
 import { NOTHING_SEARCHED } from '../../protocols/admin/nothing-searched.js'
-import { haveSearched } from './covered-request.js'
+import { begunAfter, haveSearched } from './covered-request.js'
 import { SearchTimes } from './search-times.js'
 import type { Height, StreamId } from '../../chain/index.js'
 import type { CatalogActor } from '../../cluster/catalog.js'
@@ -55,8 +55,7 @@ export class MergedRequests {
         return [...merged, ...late.filter(one => one.stream === stream)]
       })
       return originals.filter(original => {
-        const after = times.after(original)
-        const later = (answers.get(referenceOf(original)) ?? []).filter(({ height }) => height > after)
+        const later = begunAfter(answers.get(referenceOf(original)) ?? [], times.after(original))
         return !haveSearched(later, partitions, trimmedTo)
       })
     })

@@ -135,6 +135,10 @@ export class FeatureList {
     await Promise.all(this.#features.map(async ({ rules }) => await rules?.beforeFence?.(stream, partitions)))
   }
 
+  async beforeSearch (stream: StreamId): Promise<void> {
+    await Promise.all(this.#features.map(async ({ rules }) => await rules?.beforeSearch?.(stream)))
+  }
+
   /** Asks each feature in turn before a loss. @throws the error of the first feature that refuses it */
   async beforeLoss<Kind extends keyof LossKinds> (kind: Kind, loss: LossKinds[Kind]): Promise<void> {
     for (const { losses } of this.#features) {

@@ -48,6 +48,11 @@ export interface StreamRules {
    */
   beforeFence?(stream: StreamId, partitions: number): Promise<void>
   /**
+   * Called on any node before a person searches a stream for an erasure. It resolves once the stream has all results of
+   * the erased records that the feature will still write to it, and rejects with a retryable error if that takes long.
+   */
+  beforeSearch?(stream: StreamId): Promise<void>
+  /**
    * Returns false if a retention must keep the records before a position for now. The feature then begins to save what
    * it needs of these records. It is called on the stream's master, which asks again for a later seal. This isn't
    * one of the `Losses`, because a seal can't wait for an answer.

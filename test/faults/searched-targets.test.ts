@@ -2,6 +2,7 @@
 import { expect } from 'chai'
 import { CatalogClient } from '../../src/client/admin/catalog-client.js'
 import { backup, restore } from '../../src/features/backup/index.js'
+import { TargetWriter } from '../../src/features/transactions/node/target-writer.js'
 import { eventually } from '../cluster/eventually.js'
 import { mountStore } from '../cluster/memory-directory.js'
 import { runCommand } from '../cluster/run-command.js'
@@ -214,6 +215,110 @@ describe("a person's search in a target", () => {
     await shipments.eraseKey('retry-1', ADA)
     await shipments.eraseKey('retry-2', ADA)
     expect(await outcome(60_000)).to.deep.equal(['done', false])
+  })
+
+  it('is asked for behind another target, even if a shorter route leads there too', async () => {
+    const audit = await client.createStream('audit', RECORDS)
+    await orders.append({ key: 'ada', value: SECRET })
+    await pipe(orders, audit)
+    await transact(orders, shipments)
+    await transact(shipments, audit)
+    await orders.eraseKey('ada', ADA)
+    await shipments.eraseKey('ada', ADA)
+    expect(await outcome(60_000)).to.deep.equal(['your action', true])
+
+    await audit.eraseKey('ada', ADA)
+    expect(await outcome(60_000)).to.deep.equal(['done', false])
+  })
+
+  const EARLIER: Record<string, (invoices: Stream) => Promise<unknown>> = {
+    'the same reference': async invoices => await invoices.eraseKey('ada', ADA),
+    'no reference': async invoices => await invoices.eraseKey('ada', { delayMs: 0 }),
+    'the nodes, for another request': async () => await orders.erase([1], { delayMs: 0, reference: 'earlier' })
+  }
+  for (const [name, eraseEarlier] of Object.entries(EARLIER)) {
+    async function eraseAfterCopy (copyOn: (invoices: Stream) => Promise<void>): Promise<void> {
+      const invoices = await client.createStream('invoices', RECORDS)
+      await orders.append({ key: 'ada', value: SECRET })
+      await pipe(orders, invoices)
+      await copyOn(invoices)
+      await orders.eraseKey('ada', ADA_LATER)
+      await eraseEarlier(invoices)
+      await cluster.sleep(DELAY_MS)
+    }
+
+    it(`is asked for behind a copy that was erased earlier, with ${name}`, async () => {
+      await eraseAfterCopy(async invoices => await transact(invoices, shipments))
+      expect(await outcome()).to.deep.equal(['your action', true])
+
+      await shipments.eraseKey('ada', ADA)
+      expect(await outcome()).to.deep.equal(['done', false])
+    })
+
+    it(`waits for a kept copy of a copy that was erased earlier, with ${name}`, async () => {
+      const ledger = await client.createStream('ledger', { ...RECORDS, erasable: false })
+      await eraseAfterCopy(async invoices => await pipe(invoices, ledger))
+      expect(await outcome()).to.deep.equal(['kept', true])
+
+      await ledger.trim({ before: 'end' })
+      await ledger.eraseKey('ada', ADA)
+      expect(await outcome(60_000)).to.deep.equal(['done', false])
+    })
+  }
+
+  it('waits for a kept copy of a result that an earlier search has erased', async () => {
+    const ledger = await client.createStream('ledger', { ...RECORDS, erasable: false })
+    await orders.append({ key: 'ada', value: SECRET })
+    await transact(orders, shipments)
+    await pipe(shipments, ledger)
+    await shipments.eraseKey('ada', ADA)
+    await cluster.sleep(20_000)
+    await orders.eraseKey('ada', ADA)
+    await shipments.eraseKey('ada', ADA)
+
+    expect(await outcome()).to.deep.equal(['kept', true])
+  })
+
+  it("isn't done behind a kept copy", async () => {
+    const ledger = await client.createStream('ledger', { ...RECORDS, erasable: false })
+    await orders.append({ key: 'ada', value: SECRET })
+    await pipe(orders, ledger)
+    await pipe(ledger, shipments)
+    await orders.eraseKey('ada', ADA)
+    await cluster.sleep(20_000)
+
+    expect((await orders.erasures.report()).places.map(({ name, state }) => `${state}: ${name}`))
+      .to.deep.equal(['done: orders', 'kept: ledger', 'kept: shipments'])
+  })
+
+  it('waits for a committed transaction that is still being written', async () => {
+    await transact(orders, shipments)
+    await orders.append({ key: 'ada', value: SECRET })
+    let isCut = true
+    const undo = patch(
+      TargetWriter.prototype,
+      'write',
+      write =>
+        async function (this: TargetWriter, ...args: Parameters<TargetWriter['write']>) {
+          while (isCut) {
+            await cluster.sleep(1_000)
+          }
+          return await write.apply(this, args)
+        }
+    )
+    const consuming = transact(orders, shipments).catch(() => {})
+    await cluster.sleep(WORK_MS)
+    undo()
+    await orders.eraseKey('ada', ADA)
+    const early = await shipments.eraseKey('ada', ADA).then(() => 'searched', (err: Error) => err.message)
+    const { state } = await orders.erasures.report({ reference: 'ada' })
+    isCut = false
+    await consuming
+    expect(early).to.contain("can't be searched while committed transactions may still be written")
+    expect([state, await outcome()]).to.deep.equal(['in progress', ['your action', true]])
+
+    await shipments.eraseKey('ada', ADA)
+    expect(await outcome()).to.deep.equal(['done', false])
   })
 
   it('makes no request if one partition refuses', async () => {

@@ -18,7 +18,13 @@ import { withStep } from './steps.js'
 import type { CatenaryError } from '../../base/errors.js'
 import type { Run } from '../../chain/heights.js'
 import type { Height, StreamId } from '../../chain/index.js'
-import type { CopierAdded, SearchReport, SourceErasures, TargetRecord } from '../../chain/pb/catalog.pb.js'
+import type {
+  CopierAdded,
+  CopiesSearched,
+  SearchReport,
+  SourceErasures,
+  TargetRecord
+} from '../../chain/pb/catalog.pb.js'
 import type { ApplyContext, CatalogModule } from './catalog-module.js'
 
 /** as many as there can be streams, because each pipeline has a stream of its own */
@@ -111,7 +117,7 @@ export const copiers: CatalogModule<Copiers> = {
         part.targets.set(
           stream,
           advanced({
-            ...target,
+            ...command.foundDue === true ? withDueCopies(target, command, context) : target,
             reports,
             untraced: extended(target.untraced, untraced, { since, below }),
             kept: extended(target.kept, kept, { since, below }),
@@ -209,6 +215,13 @@ function advanced (target: TargetRecord, context: ApplyContext): TargetRecord {
   const since = Math.min(...witnesses.map(report => report.since))
 
   return { ...searched, passes: withStep(target.passes, context.height, since, Math.min) }
+}
+
+/** Records that some erasures depend on earlier ones in the target, which have named their copies. */
+function withDueCopies (target: TargetRecord, { since, below }: CopiesSearched, context: ApplyContext): TargetRecord {
+  const passes = withStep(target.passes, context.height, since, Math.min)
+
+  return { ...target, passes, foundDueBelow: Math.max(target.foundDueBelow ?? 0, below) }
 }
 
 /** Returns the entries after these sources' erasures have been added to them. */

@@ -24,7 +24,7 @@ export const transactions: Feature<TransactionsFeature> = {
       transaction,
       services: [transaction, residue],
       protocols: [served(TRANSACTION, transaction)],
-      rules: rulesOf(transaction),
+      rules: { ...rulesOf(transaction), beforeSearch: async stream => await residue.beforeSearch(stream) },
       copies: residue,
       // A coordinator keeps its own copy of staged records, and drops those whose target was removed.
       losses: { records: 'unaffected', durability: 'unaffected', stream: 'unaffected' }

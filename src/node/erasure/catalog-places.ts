@@ -161,9 +161,9 @@ export class Targets implements DataPlace {
     const remedy = head.descriptor.settings.erasable === true ? ERASE_THERE : TRIM_THERE
     const trimmed = `trimmed files and backups may still have its copies. Run ${ERASE_COMMAND}`
     // Only a search after the trim makes the target's trimmed files and the backups' older runs count.
-    const ofKept: PlaceEntry = startHeightOf(head.descriptor) >= keptEnd
-      ? { ...action, trimmedTo: keptEnd, detail: trimmed }
-      : { ...place, state: 'kept', detail: "its copies aren't erasable, and stay until a trim" }
+    const ofKept: PlaceEntry[] = startHeightOf(head.descriptor) >= keptEnd
+      ? [{ ...action, trimmedTo: keptEnd, detail: trimmed }]
+      : this.#kept(about)
 
     return [
       ...copiers.filter(({ kind, source }) => kind === 'transactions' && about === whole && catalog.lastDue.has(source))
@@ -173,8 +173,19 @@ export class Targets implements DataPlace {
       ...untraced.map(({ source: stream, since, below }) => (
         { ...action, stream, since, below, detail: `it has results of records that are gone. ${remedy}` }
       )),
-      ...kept.map(({ source: stream, since, below }) => ({ ...ofKept, stream, since, below })),
+      ...kept.flatMap(({ source: stream, since, below }) => ofKept.map(entry => ({ ...entry, stream, since, below }))),
       ...copiers.map((copier): PlaceEntry => ({ ...place, state: 'done', detail: describeCopies(copier) }))
+    ]
+  }
+
+  /** No erasure follows a kept copy, so the targets behind it keep theirs too. */
+  #kept (about: StreamId): PlaceEntry[] {
+    const place = { kind: 'stream', state: 'kept' } as const
+    const behind = [...this.#options.catalog.copyGraph().after([about])].filter(target => target !== about)
+
+    return [
+      { ...place, about, detail: "its copies aren't erasable, and stay until a trim" },
+      ...behind.map(target => ({ ...place, about: target, detail: 'it may have results of the copies that are kept' }))
     ]
   }
 }

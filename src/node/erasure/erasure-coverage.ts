@@ -21,6 +21,8 @@ export interface CoveredEntry {
   readonly erasures: readonly CoveredRequest[]
   /** the height in the catalog from which due erasures are concerned */
   readonly since: Height
+  /** the height in the catalog from which they no longer are @default no limit */
+  readonly below?: Height
   /** true if the entry doesn't concern all erasures from `since` on */
   readonly isSelective: boolean
 }
@@ -29,6 +31,12 @@ export interface CoveredEntry {
 interface FollowUp {
   readonly request: CoveredRequest
   readonly original: CoveredRequest
+}
+
+/** The erasures that became due from the height `since` in the catalog on, and below the height `below`. */
+interface DueRange {
+  readonly since: Height
+  readonly below: Height
 }
 
 /** Returns a partition's erasures that aren't canceled. With a reference, it only returns those that have it. */
@@ -48,7 +56,8 @@ export class ErasureCoverage {
   readonly #root: StreamId
   readonly #covered: ReadonlySet<StreamId>
   readonly #requests = new Map<StreamId, readonly Erasure[]>()
-  readonly #followUps: FollowUp[] = []
+  /** by their streams, and the heights of their two requests */
+  readonly #followUps = new Map<string, FollowUp>()
 
   /** @param reference - only covers the erasures with this reference @default all */
   constructor (catalog: CatalogActor, merged: MergedRequests, root: StreamId, reference?: string) {
@@ -63,25 +72,37 @@ export class ErasureCoverage {
   /** Returns those entries that concern any of the erasures. */
   select (entries: readonly PlaceEntry[]): CoveredEntry[] {
     // These come first, because the other entries also concern the erasures that settle them.
-    const unsettled = entries.filter(entry => entry.isSettledByErasure === true).flatMap(entry => this.#settle(entry))
+    const unsettled = this.#settleAll(entries.filter(entry => entry.isSettledByErasure === true))
     const others = entries.filter(entry => entry.isSettledByErasure !== true).map(entry => this.#cover(entry))
 
     return [...others, ...unsettled].filter(({ erasures }) => erasures.length > 0)
   }
 
+  /** Each follow-up can make further entries count, wherever they are in the list. So it repeats until none is new. */
+  #settleAll (entries: readonly PlaceEntry[]): CoveredEntry[] {
+    const known = this.#followUps.size
+    const unsettled = entries.flatMap(entry => this.#settle(entry))
+
+    return this.#followUps.size === known ? unsettled : this.#settleAll(entries)
+  }
+
+  #addFollowUp (request: CoveredRequest, original: CoveredRequest): void {
+    this.#followUps.set(`${request.stream} ${request.height} ${original.height}`, { request, original })
+  }
+
   #cover (entry: PlaceEntry): CoveredEntry {
-    const { request, below = Infinity } = entry
+    const { request } = entry
     if (request != null) {
       const erasures = this.#ofRequest(entry.stream ?? this.#root, request)
       return { entry, erasures, since: erasures[0]?.due ?? 0, isSelective: true }
     }
-    const since = this.#sinceInRoot(entry)
+    const { since, below } = this.#rangeInRoot(entry)
     // Of the merged erasures, only the last height at which one became due is known.
     const erasures = this.erasures.filter(one =>
       one.due != null && one.due >= since && (one.due < below || isMerged(one))
     )
 
-    return { entry, erasures, since, isSelective: below < Infinity && !erasures.some(isMerged) }
+    return { entry, erasures, since, below, isSelective: below < Infinity && !erasures.some(isMerged) }
   }
 
   /** Returns the erasure that a request is. For a request in a target, returns the erasures that it answers. */
@@ -93,7 +114,7 @@ export class ErasureCoverage {
     const isOlder = older.some(one => one.height === height)
     const { reference } = (isOlder ? older : this.#requestsOf(stream)).find(one => one.height === height) ?? {}
 
-    return this.#followUps
+    return [...this.#followUps.values()]
       .filter(({ request }) => request.stream === stream)
       .filter(({ request }) => request.reference === reference || (isOlder && isMerged(request)))
       .map(({ original }) => original)
@@ -131,7 +152,7 @@ export class ErasureCoverage {
         unsettled.push(original)
       }
       for (const request of alike.filter(({ height }) => height !== original.height)) {
-        this.#followUps.push({ request, original })
+        this.#addFollowUp(request, original)
         if (isPending(request)) {
           const waiting = { state: 'waiting', detail: 'its erasure can be canceled', until: request.dueAt } as const
           pending.push({
@@ -158,36 +179,49 @@ export class ErasureCoverage {
    */
   #unmerged (
     merged: CoveredRequest,
-    { entry, since }: CoveredEntry,
+    { entry, since, below = Infinity }: CoveredEntry,
     path: CopyPath,
     partitions: readonly StreamId[]
   ): CoveredRequest[] {
     for (const request of partitions.flatMap(stream => this.#requestsOf(stream).filter(isMerged))) {
-      this.#followUps.push({ request, original: merged })
+      this.#addFollowUp(request, merged)
     }
 
     return this.#merged.unanswered(path, stream => this.#recentOf(stream), partitions, entry.trimmedTo)
-      .filter(({ due }) => due! >= since && due! < (entry.below ?? Infinity))
+      .filter(({ due }) => due! >= since && due! < below)
   }
 
-  /** Returns the height from which the root's due erasures are concerned by an entry; Infinity if none is. */
-  #sinceInRoot (entry: PlaceEntry): Height {
+  /**
+   * Returns the root's due erasures that an entry concerns; `since` is Infinity if there are none. A copy's erasure can
+   * precede that of its original, so the range can end later than the entry's own.
+   */
+  #rangeInRoot (entry: PlaceEntry): DueRange {
+    const { below: ownBelow = Infinity } = entry
     if (entry.stream == null) {
-      return entry.since ?? 0
+      return { since: entry.since ?? 0, below: ownBelow }
     }
     const stream = this.#catalog.byStream(entry.stream)?.genesis.companionOf ?? entry.stream
     if (!this.#covered.has(stream)) {
-      return Infinity
+      return { since: Infinity, below: ownBelow }
     }
+    const graph = this.#catalog.copyGraph()
     const sinces = this.#sincesUpstream(stream, this.#narrowed(stream, entry))
     let since = sinces.get(this.#root) ?? Infinity
-    for (const { request, original } of this.#followUps) {
-      if (request.due != null && request.due >= (sinces.get(request.stream) ?? Infinity)) {
-        since = Math.min(since, original.due!)
+    const inTargets = [...sinces.keys()].filter(one => one !== this.#root)
+      .reduce((last, target) => Math.max(last, graph.target(target)?.foundDueBelow ?? 0), ownBelow)
+    let below = inTargets
+    for (const { request, original } of this.#followUps.values()) {
+      const inStream = sinces.get(request.stream) ?? Infinity
+      if (request.due != null && request.due >= inStream) {
+        const due = isMerged(original)
+          ? this.#merged.firstAnswered(this.#root, request.stream, inStream)
+          : original.due!
+        since = Math.min(since, due)
+        below = request.due < inTargets ? Math.max(below, original.due! + 1) : below
       }
     }
 
-    return since
+    return { since, below }
   }
 
   /** Returns the height at which the first erasure became due that names some of the entry's heights. */

@@ -62,6 +62,21 @@ export class MergedRequests {
   }
 
   /**
+   * Returns when the first of the root's merged requests became due that a target's merged requests answer from a
+   * height in the catalog on. If they answer none, it returns when the last one became due.
+   */
+  firstAnswered (root: StreamId, target: StreamId, since: Height): Height {
+    const inputs = `${this.#countOf(root)} ${this.#countOf(target)}`
+    const [first] = this.#recall(`${root} ${target} since ${since}`, inputs, () => {
+      const references = new Set(this.#read(target).filter(({ due }) => due! >= since).map(one => one.reference))
+      const originals = this.#read(root)
+      return [originals.find(original => references.has(referenceOf(original))) ?? originals.at(-1)!]
+    })
+
+    return first!.due!
+  }
+
+  /**
    * Returns a stream's merged searches that were made while it was removed, or whose unsearched records have
    * returned. Of those with one reference, only the last counts.
    */

@@ -7,7 +7,7 @@ import { compareText } from '../../../base/compare-text.js'
 import { TargetSearch } from './target-search.js'
 import type { DataPlace, PlaceEntry } from '../../../actors/maintenance/data-place.js'
 import type { WorkOutcome } from '../../../actors/runtime/keyed-job.js'
-import type { StreamId } from '../../../chain/index.js'
+import type { Height, StreamId } from '../../../chain/index.js'
 import type { Core } from '../../../node/feature.js'
 import type { TargetSearchOptions } from './target-search.js'
 
@@ -34,6 +34,7 @@ export class CopyEraser extends KeyedJob<StreamId> implements DataPlace {
     )
     const indexes = {
       hasRoom: () => [...this.#searches.values()].reduce((sum, one) => sum + one.indexBytes, 0) < INDEX_BYTES_MAX,
+      isDue: (stream: StreamId, from: Height) => catalog.firstErasedIn(stream, { from, to: from + 1 }) != null,
       onRead: (bytes: number) => searched.add(bytes)
     }
     this.#core = core

@@ -43,6 +43,8 @@ export interface Piece {
 export interface CopyIndexOptions {
   /** returns true if the node has the memory for the heights of further copies */
   readonly hasRoom: () => boolean
+  /** returns true if the catalog has a due erasure of this record */
+  readonly isDue: (stream: StreamId, height: Height) => boolean
   /** is called with the size of the frames that were read from the target */
   readonly onRead: (bytes: number) => void
 }
@@ -143,7 +145,7 @@ export class CopyIndex {
     return all
   }
 
-  /** Yields the copies that still have data, with their producers, for one batch at a time. */
+  /** Yields the copies with their producers, for one batch at a time. Erased ones count, because they may have copies. */
   async *#read (
     target: Partition,
     { from, to }: Run,
@@ -164,8 +166,9 @@ export class CopyIndex {
         this.#expect(known.copier, known.row + 1)
         // The sequence of a copy is the height of its original plus one.
         for (const cursor = new BlockCursor(frame); cursor.next();) {
-          if (!cursor.isErased && from <= cursor.height && cursor.height < to) {
-            copies.push([producer, { height: cursor.height, sourceHeight: cursor.sequence - 1 }])
+          const { height, isErased, sequence } = cursor
+          if (from <= height && height < to && (!isErased || this.#options.isDue(target.id, height))) {
+            copies.push([producer, { height, sourceHeight: sequence - 1 }])
           }
         }
       }

@@ -4,7 +4,7 @@
  * partition is searched.
  */
 import { authorOf, idToHash, rangesWithin, startHeightOf } from '../../../chain/index.js'
-import { ALL_HEIGHTS, isInAscending, runsOf, without } from '../../../chain/heights.js'
+import { ALL_HEIGHTS, isInAscending, joined, runsOf, without } from '../../../chain/heights.js'
 import { isErasureTombstone } from '../../../chain/records/erasure-tombstone.js'
 import { decodeRuns, encodeRuns } from '../../../chain/run-codec.js'
 import { deleteUncoveredKeys } from '../../../client/admin/key-erasure.js'
@@ -55,7 +55,7 @@ interface Target {
   readonly signal: AbortSignal
 }
 
-type FoundCopy = Copy & Pick<Piece, 'source'>
+type FoundCopy = Copy & Pick<Piece, 'source'> & { readonly isDue: boolean }
 
 export class TargetSearch {
   readonly #stream: StreamId
@@ -99,7 +99,8 @@ export class TargetSearch {
     // This comes before the target's end is asked for, so that the end is above all copies that were on their way.
     const isFenced = round != null && await this.#fence(round, signal)
     const target = await this.#read(round != null || this.#reported().length > 0, signal)
-    const { erasable, kept } = await this.#byErasability(await this.#find(target, round), target)
+    const found = await this.#find(target, round)
+    const { erasable, kept } = await this.#byErasability(found.filter(({ isDue }) => !isDue), target)
     if (erasable.length > 0) {
       return await this.#makeDue(erasable, target)
     }
@@ -108,7 +109,7 @@ export class TargetSearch {
     }
     this.#examinedBelow = asOf
     if (round != null && isFenced) {
-      await this.#finish(round, kept, target)
+      await this.#finish(round, { kept, foundDue: found.some(({ isDue }) => isDue) }, target)
     } else if ((this.#reports().own?.found.length ?? 0) > 0) {
       await this.#report({})
     }
@@ -209,27 +210,47 @@ export class TargetSearch {
     return { partition, newest, index, signal }
   }
 
-  /** Returns the copies of erased records whose own erasure isn't due yet, in the order of their heights. */
+  /**
+   * Returns the copies of erased records whose own erasure isn't due yet, in the order of their heights. Of the round's
+   * copies, it also returns those that another erasure has named, because the round's erasures depend on that one.
+   */
   async #find (target: Target, round: Round | undefined): Promise<FoundCopy[]> {
     const { catalog } = this.#options
     const below = round?.below ?? catalog.copyGraph().searchedBelow(this.#stream)
     const reported = this.#reported()
+    const ofNodes = round == null ? [] : this.#erasedByNodes(round.below)
     const found: FoundCopy[][] = []
     for (const piece of target.index.pieces) {
       const { source, sourceHeights, heights } = piece
       const dueSince = (since: Height): readonly Run[] => catalog.erasedIn(source, sourceHeights, since)
       const ofRound = round?.erased.get(source) ?? []
+      let originals = ofRound
       if (reported.some(runs => rangesWithin(runs, heights.from, heights.to).length > 0)) {
-        found.push(await this.#copiesIn(piece, dueSince(0), target))
-      } else if (this.#clean.has(piece)) {
-        found.push(await this.#copiesIn(piece, ofRound, target))
-      } else {
+        originals = dueSince(0)
+      } else if (!this.#clean.has(piece)) {
         const later = without(dueSince(below), rangesWithin(ofRound, sourceHeights.from, sourceHeights.to))
-        found.push(await this.#copiesIn(piece, without(dueSince(0), later), target))
+        originals = without(dueSince(0), later)
       }
+      const copies = await this.#copiesIn(piece, originals, target)
+      found.push(
+        copies.filter(({ isDue, height, sourceHeight }) =>
+          !isDue || (isInAscending(ofRound, sourceHeight) && !isInAscending(ofNodes, height))
+        )
+      )
     }
 
     return found.flat().sort((a, b) => a.height - b.height)
+  }
+
+  /** Returns the heights that the nodes have made due as copies, from a height in the catalog on. */
+  #erasedByNodes (since: Height): Run[] {
+    const { catalog } = this.#options
+    const first = catalog.dueErasures.countBelow(this.#stream, since)
+    const length = (catalog.erasedSummaryOf(this.#stream)?.count ?? 0) - first
+    const runs = Array.from({ length }, (_, index) => catalog.dueErasures.request(this.#stream, first + index))
+      .flatMap(({ copiesSince, runs }) => copiesSince == null ? [] : decodeRuns(runs))
+
+    return joined(runs.sort((a, b) => a.from - b.from))
   }
 
   async #copiesIn (piece: Piece, ranges: readonly Run[], target: Target): Promise<FoundCopy[]> {
@@ -237,7 +258,7 @@ export class TargetSearch {
     const copies = await index.find(piece, ranges, partition, startHeightOf(newest.descriptor), signal)
     const due = copies.length === 0 ? [] : this.#options.catalog.erasedIn(this.#stream, piece.heights)
 
-    return copies.filter(({ height }) => !isInAscending(due, height)).map(copy => ({ ...copy, source: piece.source }))
+    return copies.map(copy => ({ ...copy, source: piece.source, isDue: isInAscending(due, copy.height) }))
   }
 
   async #byErasability<Found extends Pick<Copy, 'height'>> (
@@ -313,7 +334,11 @@ export class TargetSearch {
   }
 
   /** Reports that a round is over, with what it couldn't erase or trace. */
-  async #finish (round: Round, allKept: readonly FoundCopy[], target: Target): Promise<void> {
+  async #finish (
+    round: Round,
+    { kept: allKept, foundDue }: { readonly kept: readonly FoundCopy[], readonly foundDue: boolean },
+    target: Target
+  ): Promise<void> {
     const { since, below, erased } = round
     const kept = allKept.filter(({ source, sourceHeight }) => isInAscending(erased.get(source) ?? [], sourceHeight))
     const untraced: StreamId[] = []
@@ -329,7 +354,8 @@ export class TargetSearch {
       searchedFrom: this.#searchedFrom(round, target.newest),
       untraced,
       kept: [...new Set(kept.map(({ source }) => source))],
-      keptEnd: (kept.at(-1)?.height ?? -1) + 1
+      keptEnd: (kept.at(-1)?.height ?? -1) + 1,
+      foundDue
     })
   }
 
@@ -345,7 +371,7 @@ export class TargetSearch {
     const gaps = without(listed.map(({ cut, resumeAt }) => ({ from: cut, to: resumeAt })), [trimmed])
     const unsearched = trimmed.to === 0 ? gaps : [trimmed, ...gaps]
     for (const piece of target.index.pieces) {
-      if (piece.source === source && (await this.#copiesIn(piece, unsearched, target)).length > 0) {
+      if (piece.source === source && (await this.#copiesIn(piece, unsearched, target)).some(({ isDue }) => !isDue)) {
         return true
       }
     }

@@ -1,13 +1,14 @@
 /** Trims the stream of a coordinator, which would otherwise keep a copy of every record that it has staged. */
 import { NotMasterError } from '../../../base/errors.js'
 import { SingleFlight } from '../../../base/single-flight.js'
-import { SealReason } from '../../../chain/index.js'
+import { SealReason, sourceOfGroupStream } from '../../../chain/index.js'
 import { trimBefore } from '../../../node/services/stream-changes.js'
 import type { ShardManager } from '../../../actors/lifecycle/shard-manager.js'
 import type { SegmentOwner } from '../../../actors/shard/segment-owner.js'
 import type { Clock } from '../../../base/clock.js'
 import type { Height, StreamId } from '../../../chain/index.js'
 import type { CatalogActor } from '../../../cluster/catalog.js'
+import type { Unfinished } from '../rules/unfinished.js'
 import type { TransactionCoordinator } from './transaction-coordinator.js'
 
 /** how many bytes are written between two trims. Each trim seals a segment, so trims should be rare */
@@ -25,7 +26,7 @@ const STUCK_CHECK_MS = 500
 
 export type CoordinatorTrimmerOptions = Parameters<typeof trimBefore>[2] & {
   readonly shards: Pick<ShardManager, 'tail'>,
-  readonly catalog: Pick<CatalogActor, 'end' | 'lastDue'>,
+  readonly catalog: Pick<CatalogActor, 'byName' | 'end' | 'lastDue' | 'nameOf'>,
   readonly clock: Clock
 }
 
@@ -60,8 +61,9 @@ export class CoordinatorTrimmer {
    * Trims everything that is no longer staged. That includes all data whose erasure became due below the catalog's
    * height `asOf`, which this node must have reached.
    *
-   * Cleaning first waits for the decided transactions that write to streams with such an erasure, because the erased
-   * records may come from those transactions. A stuck transaction only delays the erasures of its own targets.
+   * Cleaning first waits for the decided transactions that write to streams with such an erasure, or acknowledge
+   * records of them, because those transactions may have the erased data. A stuck transaction only delays the erasures
+   * of its own streams.
    */
   async clean (asOf: Height): Promise<void> {
     this.#wantedAsOf = Math.max(this.#wantedAsOf, asOf)
@@ -76,8 +78,17 @@ export class CoordinatorTrimmer {
     const coordinator = this.#coordinator
 
     return coordinator.state.self.held.some(target =>
-      !coordinator.decided.some(one => one.byTarget.has(target) && coordinator.isStuck(one))
+      !coordinator.decided.some(one => coordinator.isStuck(one) && this.#streamsOf(one).includes(target))
     )
+  }
+
+  /** Returns a transaction's targets, and the stream whose records it turns into results. */
+  #streamsOf ({ key, byTarget }: Unfinished): StreamId[] {
+    const { catalog } = this.#options
+    const group = byTarget.size === 0 ? undefined : this.#coordinator.state.get(key)?.acks?.group
+    const source = group == null ? undefined : catalog.byName(sourceOfGroupStream(catalog.nameOf(group) ?? ''))
+
+    return [...byTarget.keys(), ...source == null ? [] : [source.stream]]
   }
 
   get #isOverdue (): boolean {
@@ -100,7 +111,7 @@ export class CoordinatorTrimmer {
     const isDue = (target: StreamId): boolean =>
       (catalog.lastDue.get(target) ?? -1) >= state.self.cleanAsOf || state.self.held.includes(target)
     const held = await Promise.all(coordinator.decided.map(async transaction => {
-      const due = [...transaction.byTarget.keys()].filter(isDue)
+      const due = this.#streamsOf(transaction).filter(isDue)
       while (due.length > 0 && state.unfinished.get(transaction.key) === transaction) {
         if (coordinator.isStuck(transaction)) {
           return due

@@ -5,6 +5,8 @@
  */
 import { waitingFor } from '../../../actors/maintenance/data-place.js'
 import { KeyedJob } from '../../../actors/runtime/keyed-job.js'
+import { withDeadline } from '../../../base/deadline.js'
+import { BusyError } from '../../../base/errors.js'
 import { kindOf } from '../../../chain/index.js'
 import { TRANSACTION_STREAMS } from '../rules/coordinator-streams.js'
 import { callMaster } from '../client/transactions.js'
@@ -25,9 +27,11 @@ import type { Storage } from '../../../storage/segment-store.js'
 import type { StreamHeads } from '../../../actors/sealed/stream-heads.js'
 
 const LOOK_EVERY_MS = 5_000
+/** how long one call waits for the coordinators before a search, in ms. After that, its client repeats the call */
+const SEARCH_WAIT_MS = 2_000
 
 export interface ResidueEraserOptions {
-  readonly catalog: Pick<CatalogActor, 'byName' | 'nameOf' | 'end' | 'lastDue'>
+  readonly catalog: Pick<CatalogActor, 'byName' | 'copyGraph' | 'nameOf' | 'end' | 'lastDue'>
   readonly client: CoreClient
   readonly storage: Pick<Storage, 'quarantined' | 'removeQuarantined' | 'wipeJournal'>
   readonly sealedSegments: Pick<SealedSegments, 'held'>
@@ -81,6 +85,31 @@ export class ResidueEraser extends KeyedJob<StreamId> implements DataPlace {
     })
   }
 
+  /**
+   * Resolves once a target has the results that transactions have committed before their originals were erased.
+   *
+   * @throws {BusyError} if a coordinator doesn't answer, or can't write such a transaction
+   */
+  async beforeSearch (target: StreamId): Promise<void> {
+    const { catalog, clock } = this.#options
+    const sources = catalog.copyGraph().to(target)
+      .flatMap(({ kind, source }) => kind === 'transactions' && catalog.lastDue.has(source) ? source : [])
+    if (sources.length === 0) {
+      return
+    }
+    const late = (): Error =>
+      new BusyError("The stream can't be searched while committed transactions may still be written to it")
+    const parts = await withDeadline(
+      clock,
+      SEARCH_WAIT_MS,
+      { late },
+      async signal => await Promise.all(this.#streams().map(async ({ stream }) => await this.#clean(stream, signal)))
+    )
+    if (parts.some(({ held }) => held.some(stream => sources.includes(stream)))) {
+      throw late()
+    }
+  }
+
   protected async due (): Promise<StreamId[]> {
     const streams = this.#streams()
     if (streams.length === 0) {
@@ -96,15 +125,10 @@ export class ResidueEraser extends KeyedJob<StreamId> implements DataPlace {
   }
 
   protected async work (coordinator: StreamId, signal: AbortSignal): Promise<WorkOutcome> {
-    const { catalog, client, storage, trimmer, heads } = this.#options
+    const { catalog, storage, trimmer, heads } = this.#options
     const asOf = catalog.end
     const part = (await this.#oldestSegments()).has(coordinator)
-      ? await callMaster(
-        client.context,
-        coordinator,
-        async (calls, peer, signal) => await calls.cleanCoordinator(peer, { coordinator, asOf }, signal),
-        signal
-      )
+      ? await this.#clean(coordinator, signal)
       : { asOf, from: Infinity, held: [] }
     await heads.confirm(coordinator) // The stream may have moved away from this node before the trim.
     await trimmer.removeTrimmed(new Set([coordinator]))
@@ -118,6 +142,18 @@ export class ResidueEraser extends KeyedJob<StreamId> implements DataPlace {
     }
 
     return 'done'
+  }
+
+  /** Makes a coordinator apply all erasures that are due. */
+  async #clean (coordinator: StreamId, signal: AbortSignal): Promise<CleanPart> {
+    const { catalog: { end: asOf }, client } = this.#options
+
+    return await callMaster(
+      client.context,
+      coordinator,
+      async (calls, peer, signal) => await calls.cleanCoordinator(peer, { coordinator, asOf }, signal),
+      signal
+    )
   }
 
   /**

@@ -96,6 +96,19 @@ describe('an interrupted erasure', () => {
     expect(await outcome()).to.deep.equal(['done', false])
   })
 
+  it('is only completed by a repeat that becomes due', async () => {
+    await interrupt(eraseByCommand)
+    const [repeat] = await orders.eraseKey('ada', { ...ADA, delayMs: 90_000 })
+    await orders.erasures.cancel(repeat!.height)
+    expect(await outcome()).to.deep.equal(['your action', true])
+
+    await orders.eraseKey('ada', { ...ADA, delayMs: 90_000 })
+    const { state, places } = await orders.erasures.report({ reference: 'ada' })
+    expect([state, places.filter(({ state }) => state === 'action')]).to.deep.equal(['in progress', []])
+    await cluster.sleep(90_000)
+    expect(await outcome()).to.deep.equal(['done', false])
+  })
+
   it("isn't completed by an erasure with its reference in another stream", async () => {
     await interrupt(eraseByCommand)
     await (await client.createStream('other', RECORDS)).eraseKey('ada', ADA)

@@ -28,7 +28,7 @@ export function checkRoomForPartial (partial: PartialRequests, peer: string): Ca
  */
 export function complete (
   partial: PartialRequests,
-  last: Omit<PartialRequest, 'height' | 'first'>,
+  last: Omit<PartialRequest, 'first'>,
   ownFirst: Height | undefined,
   context: ApplyContext
 ): void {
@@ -41,8 +41,34 @@ export function complete (
     const isOwn = earlier.first === ownFirst && earlier.by === last.by
     const isRepeat = last.reference === earlier.reference &&
       (isOfAll || (earlier.isOfPartition === true && earlier.stream === last.stream))
-    if (partitions.has(earlier.stream) && (isOwn || isRepeat)) {
+    if (partitions.has(earlier.stream) && isOwn) {
       partial.delete(earlier.height)
+    } else if (partitions.has(earlier.stream) && isRepeat) {
+      partial.set(earlier.height, { ...earlier, repeatedBy: last.height })
+    }
+  }
+}
+
+/** Forgets the requests whose repeats have become due. */
+export function dropRepeated (partial: PartialRequests, due: ReadonlySet<Height>): void {
+  for (const { height, repeatedBy = -1 } of partial.values()) {
+    if (due.has(repeatedBy)) {
+      partial.delete(height)
+    }
+  }
+}
+
+/** Forgets a canceled request. If it belongs to a repeat, the interrupted erasure needs another one. */
+export function cancelPartial (
+  partial: PartialRequests,
+  canceled: Omit<PartialRequest, 'first'>,
+  context: ApplyContext
+): void {
+  partial.delete(canceled.height)
+  const partitions = new Set(allPartitionsOf(context.part(streams), canceled.stream))
+  for (const { repeatedBy = -1, ...earlier } of partial.values()) {
+    if (canceled.height <= repeatedBy && canceled.reference === earlier.reference && partitions.has(earlier.stream)) {
+      partial.set(earlier.height, earlier)
     }
   }
 }

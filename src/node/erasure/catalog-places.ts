@@ -70,8 +70,9 @@ export class Requests implements DataPlace {
 
   #interrupted (root: StreamId, targets: ReadonlySet<StreamId>): PlaceEntry[] {
     const { all, merged, partial } = partOf(this.#options.catalog.state, erasures)
+    const unrepeated = [...partial.values()].filter(({ repeatedBy }) => repeatedBy == null)
 
-    return [...partial.values()].flatMap(({ height: request, stream, reference }): PlaceEntry[] => {
+    return unrepeated.flatMap(({ height: request, stream, reference }): PlaceEntry[] => {
       const option = `--reference ${reference}`
       const detail = `its erasure hasn't reached all records. Unless its command still runs, repeat it with ${option}`
       const place = { kind: 'stream', stream, state: 'action', detail } as const

@@ -33,6 +33,8 @@ function hasCopier (catalog: AddCopierOptions['catalog'], copier: CopierAdded): 
   const { all, targets } = partOf(catalog.state, copiers)
   const partitions = catalog.partitionsOf(copier.target)
   const isWhole = partitions[0]?.stream === copier.target
+  const known = all.get(copierKey(copier))
+  const hasProducers = known != null && (known.usedProducers ?? 0) >= (copier.usedProducers ?? 0)
 
-  return all.has(copierKey(copier)) && (!isWhole || partitions.every(({ stream }) => targets.has(stream)))
+  return hasProducers && (!isWhole || partitions.every(({ stream }) => targets.has(stream)))
 }

@@ -27,4 +27,28 @@ describe("the catalog's targets", () => {
 
     expect(partOf(state, copiers).targets.get(invoices!.id)!.passes.map(({ value }) => value)).to.deep.equal([3])
   })
+
+  it('adds the producers of dead letters in steps, and never forgets any', () => {
+    const state = foundCatalog(catalogGenesis({ operators: [OPERATOR], open: false }))
+    const geneses = ['orders', 'dead'].map(name => streamGenesis(OPERATOR, name))
+    const [source, target] = geneses.map(genesis => hashOf(genesis).id)
+    for (const genesis of geneses) {
+      applyAt(state, START, { change: { streamsNamed: { geneses: [genesis] } } })
+    }
+    const height = state.end
+    const refusals = [0, 128, 64, 128, 0].map(usedProducers => {
+      const copierAdded = {
+        source: source!,
+        target: target!,
+        name: 'ship',
+        kind: 'deadLetters',
+        usedProducers
+      } as const
+      return applyAt(state, START, signed(NODE, { copierAdded }, START))?.name
+    })
+
+    expect(refusals).to.deep.equal([undefined, 'InvalidArgumentError', undefined, undefined, undefined])
+    expect([...partOf(state, copiers).all.values()].map(one => [one.height, one.usedProducers]))
+      .to.deep.equal([[height, 128]])
+  })
 })

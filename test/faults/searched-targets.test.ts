@@ -1,5 +1,6 @@
 /** A person's search only settles a target if no record can have been copied there since, and no request is missing. */
 import { expect } from 'chai'
+import { PRODUCERS_AHEAD } from '../../src/chain/producer.js'
 import { CatalogClient } from '../../src/client/admin/catalog-client.js'
 import { backup, restore } from '../../src/features/backup/index.js'
 import { TargetWriter } from '../../src/features/transactions/node/target-writer.js'
@@ -18,6 +19,7 @@ const ADA = { delayMs: 0, reference: 'ada' }
 const ADA_LATER = { ...ADA, delayMs: DELAY_MS }
 const RECORDS = { content: 'records', compression: 'none' } as const
 const WORK_MS = 5_000
+const LETTER_MS = 2_500
 
 describe("a person's search in a target", () => {
   let cluster: VirtualCluster
@@ -265,6 +267,61 @@ describe("a person's search in a target", () => {
       expect(await outcome(60_000)).to.deep.equal(['done', false])
     })
   }
+
+  it('waits for a kept copy of an erased copy whose original is trimmed', async () => {
+    const ledger = await client.createStream('ledger', { ...RECORDS, erasable: false })
+    await orders.append({ key: 'ada', value: SECRET })
+    await pipe(orders, shipments)
+    await pipe(shipments, ledger)
+    await orders.trim({ before: 'end' })
+    await shipments.eraseKey('ada', { delayMs: 0, reference: 'earlier' })
+    await cluster.sleep(20_000)
+    await orders.eraseKey('ada', ADA)
+    await shipments.eraseKey('ada', ADA)
+
+    expect(await outcome()).to.deep.equal(['kept', true])
+  })
+
+  it("also answers the nodes' erasure of the copy in between", async () => {
+    const invoices = await client.createStream('invoices', RECORDS)
+    const mails = await client.createStream('mails', RECORDS)
+    const statesInBetween = async (): Promise<string[]> => {
+      await cluster.sleep(60_000)
+      return await Promise.all([invoices, mails].map(async ({ erasures }) => (await erasures.report()).state))
+    }
+    await orders.append({ key: 'ada', value: SECRET })
+    await pipe(orders, invoices)
+    await pipe(invoices, mails)
+    await transact(mails, shipments)
+    await orders.eraseKey('ada', ADA)
+    expect(await statesInBetween()).to.deep.equal(['your action', 'your action'])
+
+    await shipments.eraseKey('ada', ADA)
+    expect(await statesInBetween()).to.deep.equal(['done', 'done'])
+  })
+
+  it("isn't needed for a dead letter of a late producer whose predecessors are trimmed", async () => {
+    const dead = await client.createStream('dead', RECORDS)
+    const others = Array.from({ length: PRODUCERS_AHEAD }, () => ({ value: '' }))
+    await orders.append([{ key: 'ada', value: SECRET }, ...others])
+    const count = others.length + 2
+    // Each dead letter needs another producer, because the letters' heights descend.
+    const stop = new AbortController()
+    const consuming = orders.group('reject', { from: 'start', deadLetters: 'dead' }).consume(async delivery => {
+      await cluster.sleep((count - delivery.record.height) * LETTER_MS)
+      if (delivery.record.key() === 'ada') {
+        await dead.trim({ before: 'end' })
+      }
+      await delivery.term('rejected')
+    }, { signal: stop.signal, concurrency: count, maxHandleMs: 2 * count * LETTER_MS })
+    await cluster.sleep((count + 2) * LETTER_MS)
+    stop.abort()
+    await consuming
+    await orders.eraseKey('ada', ADA)
+
+    expect(await outcome(60_000)).to.deep.equal(['done', false])
+    expect((await dead.erasures.list()).map(({ records }) => records)).to.deep.equal([1])
+  })
 
   it('waits for a kept copy of a result that an earlier search has erased', async () => {
     const ledger = await client.createStream('ledger', { ...RECORDS, erasable: false })

@@ -7,6 +7,7 @@ import { CatalogFullError, InvalidArgumentError, NotAllowedError, StreamNotFound
 import { countNodes } from '../../base/members.js'
 import { without } from '../../chain/heights.js'
 import { CopiersPart as PbCopiersPart } from '../../chain/pb/catalog.pb.js'
+import { PRODUCERS_AHEAD } from '../../chain/producer.js'
 import { decodeRuns, encodeRuns } from '../../chain/run-codec.js'
 import { NOTHING_SEARCHED } from '../../protocols/admin/nothing-searched.js'
 import { access } from './access.js'
@@ -54,7 +55,7 @@ export const copiers: CatalogModule<Copiers> = {
   start: () => ({ all: new Map(), targets: new Map() }),
 
   commands: {
-    /** A repeated command adds the partitions that the target has got meanwhile. */
+    /** A repeated command adds the partitions that the target has got meanwhile, and further producers. */
     copierAdded: (part, copier, context) => {
       const { lists } = context.part(access)
       const wrong = checkIsNode(context)
@@ -69,7 +70,12 @@ export const copiers: CatalogModule<Copiers> = {
         return new InvalidArgumentError(`The name of a pipeline or a group has 1 to ${NAME_LENGTH_MAX} characters`)
       }
       const key = copierKey(copier)
-      const isFull = part.all.size >= COPIERS_MAX && !part.all.has(key)
+      const known = part.all.get(key)
+      const added = (copier.usedProducers ?? 0) - (known?.usedProducers ?? 0)
+      if (added > PRODUCERS_AHEAD) {
+        return new InvalidArgumentError(`A command can add at most ${PRODUCERS_AHEAD} producers of dead letters`)
+      }
+      const isFull = part.all.size >= COPIERS_MAX && known == null
       // The copiers of purged streams stay as long as possible, because backups and further targets may have the data.
       const spare = isFull
         ? [...part.all.values()].find(({ source, target }) => !lists.has(source) || !lists.has(target))
@@ -79,7 +85,9 @@ export const copiers: CatalogModule<Copiers> = {
       }
 
       return () => {
-        part.all.set(key, part.all.get(key) ?? { ...copier, height: context.height })
+        if (known == null || added > 0) {
+          part.all.set(key, { ...copier, height: known?.height ?? context.height })
+        }
         for (const [stream, { partitionOf = stream }] of lists) {
           if ((stream === copier.target || partitionOf === copier.target) && !part.targets.has(stream)) {
             part.targets.set(stream, unsearchedTarget(stream, partitionOf))

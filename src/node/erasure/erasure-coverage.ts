@@ -2,10 +2,11 @@
  * Decides which of a partition's erasures the entry of a place concerns. That keeps an erasure done while later ones
  * are in progress. An entry may be about a stream with copies, whose erasures became due later than the originals.
  */
-import { isPending, referenceOf } from '../../cluster/state/erasures.js'
+import { isPending } from '../../cluster/state/erasures.js'
 import { stepsSince } from '../../cluster/state/steps.js'
 import { isMerged } from '../../protocols/admin/merged-erasure.js'
 import { begunAfter, haveSearched } from './covered-request.js'
+import { PersonReferences } from './person-references.js'
 import { copyPathOf, SearchTimes } from './search-times.js'
 import type { PlaceEntry } from '../../actors/maintenance/data-place.js'
 import type { Height, StreamId } from '../../chain/index.js'
@@ -53,6 +54,7 @@ export class ErasureCoverage {
   readonly erasures: readonly Erasure[]
   readonly #catalog: CatalogActor
   readonly #merged: MergedRequests
+  readonly #references: PersonReferences
   readonly #root: StreamId
   readonly #covered: ReadonlySet<StreamId>
   readonly #requests = new Map<StreamId, readonly Erasure[]>()
@@ -63,6 +65,7 @@ export class ErasureCoverage {
   constructor (catalog: CatalogActor, merged: MergedRequests, root: StreamId, reference?: string) {
     this.#catalog = catalog
     this.#merged = merged
+    this.#references = new PersonReferences(catalog.copyGraph(), stream => this.#recentOf(stream))
     this.#root = root
     this.#covered = new Set([root, ...catalog.copyGraph().after([root])])
     this.streams = [...this.#covered]
@@ -138,18 +141,21 @@ export class ErasureCoverage {
       partitions.flatMap(stream => this.#catalog.erasuresOf(stream)),
       ({ reference }) => reference
     )
-    const unsettled: CoveredRequest[] = []
-    const postponed: CoveredRequest[] = []
+    const unsettled = new Set<CoveredRequest>()
+    const postponed = new Set<CoveredRequest>()
     const pending: CoveredEntry[] = []
-    for (const original of originals) {
-      const all = byReference.get(referenceOf(original)) ?? []
+    const owed = originals.flatMap(original =>
+      this.#references.of(original).map(reference => ({ original, reference }))
+    )
+    for (const { original, reference } of owed) {
+      const all = byReference.get(reference) ?? []
       const alike = all.filter(({ canceled }) => canceled == null)
       // A search makes a request in each partition with records, and none of these may be missing.
       const after = all.reduce((last, { canceled = -1 }) => Math.max(last, canceled), times.after(original))
       if (after === Infinity) {
-        postponed.push(original)
+        postponed.add(original)
       } else if (!haveSearched(begunAfter(alike, after), partitions, trimmedTo)) {
-        unsettled.push(original)
+        unsettled.add(original)
       }
       for (const request of alike.filter(({ height }) => height !== original.height)) {
         this.#addFollowUp(request, original)
@@ -167,8 +173,8 @@ export class ErasureCoverage {
     const later = { ...entry, state: 'waiting', detail: 'it needs a search once the pending erasures are due' } as const
 
     return [
-      { ...covered, erasures: unsettled, isSelective: true },
-      { ...covered, entry: later, erasures: postponed, isSelective: true },
+      { ...covered, erasures: [...unsettled], isSelective: true },
+      { ...covered, entry: later, erasures: [...postponed], isSelective: true },
       ...pending
     ]
   }

@@ -54,7 +54,8 @@ export class MergedRequests {
         const merged = stream === root ? originals : this.#read(stream)
         return [...merged, ...late.filter(one => one.stream === stream)]
       })
-      return originals.filter(original => {
+      // The reports of their originals ask for the answers to the nodes' requests.
+      return originals.filter(({ copiesSince }) => copiesSince == null).filter(original => {
         const later = begunAfter(answers.get(referenceOf(original)) ?? [], times.after(original))
         return !haveSearched(later, partitions, trimmedTo)
       })

@@ -20,6 +20,7 @@ import {
   RECORD_SIGNATURE_BYTES,
   wholeNameOf
 } from '../../../chain/index.js'
+import { PRODUCERS_AHEAD } from '../../../chain/producer.js'
 import PQueue from 'p-queue'
 import { AnySignal, unlessAborted } from '../../../base/abort.js'
 import { warn } from '../../../base/warn.js'
@@ -237,11 +238,15 @@ export class DeadLetters {
   }
 
   async #copyRound (readSince: Height | undefined, signal: AbortSignal): Promise<void> {
+    const { id: source } = this.#options.source
     const failures: unknown[] = []
     // The letters are sorted by height, so that a single producer can usually write all of them.
     let left = this.#certain(await this.#options.list(signal)).sort((a, b) => a.height - b.height)
     for (let row = 0; left.length > 0; row++) {
-      const producerName = producerNameInSeries(pipelineProducerName(this.#name, this.#options.source.id), row)
+      if (row > 0 && row % PRODUCERS_AHEAD === 0) {
+        await addCopier(this.#target, { source, name: this.#name, kind: 'deadLetters', usedProducers: row }, signal)
+      }
+      const producerName = producerNameInSeries(pipelineProducerName(this.#name, source), row)
       // An earlier member may have written a copy and crashed before it told the group. The target's master may have
       // forgotten this producer since, so `isSearched` makes the master search the target for the producer's last
       // block.

@@ -4,6 +4,7 @@
  */
 import { BlockCursor, pipelineProducerId, pipelineProducerName, rangesWithin, toHex } from '../../../chain/index.js'
 import { heightsOf, isInAscending, runsOf } from '../../../chain/heights.js'
+import { PRODUCERS_AHEAD } from '../../../chain/producer.js'
 import { decodeRuns, encodeRuns } from '../../../chain/run-codec.js'
 import { ANY_HORIZON } from '../../../client/read/stream-reads.js'
 import { producerNameInSeries } from '../client/derived.js'
@@ -12,12 +13,6 @@ import type { Height, StreamId } from '../../../chain/index.js'
 import type { Partition } from '../../../client/partition.js'
 import type { Copier } from '../../../cluster/state/copiers.js'
 
-/**
- * A dead-letter stream is written by a numbered series of producers, because each producer has to write in the order of
- * heights, and dead letters come in any order. The index looks for this many producers beyond the last one that it has
- * seen, because the blocks of the first producers may have been trimmed.
- */
-const PRODUCERS_AHEAD = 64
 /** A lookup decodes a whole piece. So a piece has at most this many copies, within this many heights of the target. */
 const PIECE_COPIES_MAX = 4_096
 const PIECE_HEIGHTS_MAX = 65_536
@@ -92,7 +87,7 @@ export class CopyIndex {
    */
   async extend (target: Partition, kept: Run, copiers: readonly Copier[], signal: AbortSignal): Promise<void> {
     for (const copier of copiers) {
-      this.#expect(copier, 0)
+      this.#expect(copier, copier.usedProducers ?? 0)
     }
     for (const piece of [...this.pieces].filter(({ heights }) => heights.to <= kept.from)) {
       this.#delete(piece)
@@ -163,6 +158,7 @@ export class CopyIndex {
         if (known == null) {
           continue
         }
+        // After a restore, the catalog can be older than the target.
         this.#expect(known.copier, known.row + 1)
         // The sequence of a copy is the height of its original plus one.
         for (const cursor = new BlockCursor(frame); cursor.next();) {

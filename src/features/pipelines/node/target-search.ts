@@ -342,8 +342,11 @@ export class TargetSearch {
     const { since, below, erased } = round
     const kept = allKept.filter(({ source, sourceHeight }) => isInAscending(erased.get(source) ?? [], sourceHeight))
     const untraced: StreamId[] = []
+    let hasDueResults = false
     for (const source of erased.keys()) {
-      if (await this.#hasUntraced(source, since, target)) {
+      const results = await this.#resultsOfUnsearched(source, since, target)
+      hasDueResults ||= results.has('due')
+      if (results.has('left')) {
         untraced.push(source)
       }
     }
@@ -355,28 +358,30 @@ export class TargetSearch {
       untraced,
       kept: [...new Set(kept.map(({ source }) => source))],
       keptEnd: (kept.at(-1)?.height ?? -1) + 1,
-      foundDue
+      foundDue: foundDue || hasDueResults
     })
   }
 
-  /** Returns true if the target has results of records that a search in the source couldn't see. */
-  async #hasUntraced (source: StreamId, since: Height, target: Target): Promise<boolean> {
+  /** Returns which kinds of results the target has of records that a search in the source couldn't see. */
+  async #resultsOfUnsearched (source: StreamId, since: Height, target: Target): Promise<Set<'due' | 'left'>> {
+    const kinds = new Set<'due' | 'left'>()
     const { catalog } = this.#options
     const steps = stepsSince(partOf(catalog.state, searches).get(source) ?? [], since)
     if (steps.length === 0) {
-      return false
+      return kinds
     }
     const listed = partOf(catalog.state, recoveries).get(source)?.all ?? []
     const trimmed = { from: 0, to: unsearchedBelow(steps) }
     const gaps = without(listed.map(({ cut, resumeAt }) => ({ from: cut, to: resumeAt })), [trimmed])
     const unsearched = trimmed.to === 0 ? gaps : [trimmed, ...gaps]
+    const hasDue = (piece: Piece): boolean => catalog.firstErasedIn(this.#stream, piece.heights) != null
     for (const piece of target.index.pieces) {
-      if (piece.source === source && (await this.#copiesIn(piece, unsearched, target)).some(({ isDue }) => !isDue)) {
-        return true
-      }
+      const mayAddKind = !kinds.has('left') || (!kinds.has('due') && hasDue(piece))
+      const copies = piece.source === source && mayAddKind ? await this.#copiesIn(piece, unsearched, target) : []
+      copies.forEach(({ isDue }) => kinds.add(isDue ? 'due' : 'left'))
     }
 
-    return false
+    return kinds
   }
 
   /** Returns the target's first kept height if it has lost records, among which there may have been copies. */

@@ -1,5 +1,5 @@
 /**
- * Finds the references under which people answer a request. Nobody answers the nodes' erasure of copies as such,
+ * Finds the references under which people answer a request. The nodes' erasure of copies gets no answer itself,
  * because it names no person. It is answered once the erasures are that it may have followed from.
  */
 import { firstIndexIn } from '../../base/first-index.js'

@@ -140,7 +140,7 @@ export class CopyIndex {
     return all
   }
 
-  /** Yields the copies with their producers, for one batch at a time. Erased ones count, because they may have copies. */
+  /** Yields the copies with their producers, one batch at a time. Erased ones count, because they may have copies. */
   async *#read (
     target: Partition,
     { from, to }: Run,

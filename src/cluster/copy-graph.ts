@@ -3,6 +3,7 @@ import { partOf } from './state/catalog-state.js'
 import { copiers } from './state/copiers.js'
 import { recoveries } from './state/recoveries.js'
 import { returns } from './state/returns.js'
+import { stepsSince } from './state/steps.js'
 import { streams } from './state/streams.js'
 import type { Height, StreamId } from '../chain/index.js'
 import type { TargetRecord } from '../chain/pb/catalog.pb.js'
@@ -70,6 +71,52 @@ export class CopyGraph {
     }
 
     return reached
+  }
+
+  /** Returns the partitions from which one gets copies, directly or indirectly. */
+  before (stream: StreamId): Set<StreamId> {
+    const reached = new Set(this.to(stream).map(({ source }) => source))
+    for (const target of reached) {
+      this.to(target).forEach(({ source }) => reached.add(source))
+    }
+
+    return reached
+  }
+
+  /**
+   * Follows the copies back to their sources. For each stream on the way, returns the height from which its erasures
+   * may have led to what became due in `stream` from the height `since` on.
+   *
+   * @param among - the sources to follow @default all
+   */
+  sincesUpstream (stream: StreamId, since: Height, among?: ReadonlySet<StreamId>): Map<StreamId, Height> {
+    const sinces = new Map([[stream, since]])
+    const changed = [stream]
+    for (const target of changed) {
+      const passes = stepsSince(this.target(target)?.passes ?? [], sinces.get(target)!)
+      const inSources = Math.min(...passes.map(({ value }) => value))
+      for (const { source } of this.to(target).filter(({ source }) => among?.has(source) ?? true)) {
+        if (inSources < (sinces.get(source) ?? Infinity)) {
+          sinces.set(source, inSources)
+          changed.push(source)
+        }
+      }
+    }
+
+    return sinces
+  }
+
+  /**
+   * Returns the height in the catalog below which the nodes have passed all erasures on to the streams before a
+   * partition; Infinity if they have passed on all. Removed streams are left out, because nothing is copied from them.
+   */
+  passedBelow (stream: StreamId): Height {
+    const { byId } = partOf(this.#state, streams)
+
+    return [...this.before(stream)].filter(one => byId.has(one) && byId.get(one)!.purgeAt == null)
+      .flatMap(one => this.open(one))
+      .flatMap(({ source, since }) => [...this.sincesUpstream(source, since).values()])
+      .reduce((first, since) => Math.min(first, since), Infinity)
   }
 
   /** Returns the height in the catalog below which the copies of all erasures are due in a partition. */

@@ -378,6 +378,52 @@ describe("a person's search in a target", () => {
     expect(await outcome()).to.deep.equal(['done', false])
   })
 
+  it("doesn't count before the nodes have searched a source that has lost the copy", async () => {
+    const invoices = await client.createStream('invoices', RECORDS)
+    await pipe(orders, invoices)
+    await transact(invoices, shipments)
+    await orders.append({ key: 'ada', value: SECRET })
+    await pipe(orders, invoices)
+    const searched = Promise.withResolvers<void>()
+    const stop = new AbortController()
+    const consuming = invoices.group('to-shipments').consume(async delivery => {
+      await searched.promise
+      await client.transaction(transaction => {
+        transaction.append(shipments, { key: 'ada', value: delivery.record.bytes() })
+        transaction.ack(delivery)
+      })
+    }, { signal: stop.signal })
+    await cluster.sleep(WORK_MS)
+    await invoices.trim({ before: 'end' })
+    await orders.eraseKey('ada', ADA)
+    await shipments.eraseKey('ada', ADA)
+    searched.resolve()
+    expect(await outcome(60_000)).to.deep.equal(['your action', true])
+    stop.abort()
+    await consuming
+
+    await shipments.eraseKey('ada', ADA)
+    expect(await outcome(60_000)).to.deep.equal(['done', false])
+  })
+
+  it('is asked for behind a trimmed cycle, also for a second person', async () => {
+    const work = await client.createStream('work', RECORDS)
+    const failed = await client.createStream('failed', RECORDS)
+    await runForAWhile(async signal => await failed.pipe(work, { name: 'retry', map: () => undefined, signal }))
+    await orders.append({ key: 'ada', value: SECRET })
+    await pipe(orders, work)
+    await pipe(work, failed)
+    await pipe(failed, shipments)
+    await Promise.all([work, failed].map(async stream => await stream.trim({ before: 'end' })))
+    await orders.eraseKey('bob', { delayMs: 0, reference: 'bob' })
+    await cluster.sleep(60_000)
+    await orders.eraseKey('ada', ADA)
+    expect(await outcome(60_000)).to.deep.equal(['your action', true])
+
+    await shipments.eraseKey('ada', ADA)
+    expect(await outcome(60_000)).to.deep.equal(['done', false])
+  })
+
   it('makes no request if one partition refuses', async () => {
     const target = await createTrimmedTarget(false)
     const command = ['stream', 'erase', 'wide', '--record-key', 'ada', '--reference', 'ada', '--now']

@@ -51,7 +51,7 @@ export class CatalogClient {
   /**
    * Submits a command to the catalog, and resolves with its height once a majority of the catalog's shards has applied
    * it. All attempts have the same nonce, so the command is applied once, however many nodes receive it. With `dryRun`,
-   * a node only checks the command, and the result is the end of the catalog.
+   * a node only checks the command, and the result is a height that this node has reached.
    */
   async command (change: CatalogChange, signal?: AbortSignal, { dryRun = false } = {}): Promise<Height> {
     const { calls, connector, metadata, router, options: { clock } } = this.#context

@@ -69,7 +69,7 @@ const blocksToErase = listOf(blockToErase)
 export interface RequestRole extends Partial<RequestLink> {
   /** set if a search has found the blocks, or none: the first height that it could see */
   readonly searchedFrom?: Height | undefined
-  /** the end of the catalog before that search began */
+  /** that search counts for the erasures below this height in the catalog */
   readonly searchedAt?: Height | undefined
   /** true if the caller has chosen this partition, and not its whole stream */
   readonly isOfPartition?: boolean
@@ -141,7 +141,7 @@ export class PartitionErasures extends ErasureReports {
     await this.#submit(blocks, options, { checksKeys: true, dryRun: true })
   }
 
-  /** Throws what `requestPart` would throw, and changes nothing. Returns the end of the catalog. @internal */
+  /** Throws what `requestPart` would throw, and changes nothing. Returns a search's `searchedAt`. @internal */
   async checkPart (blocks: readonly RecordToErase[], options: EraseOptions, searchedFrom?: Height): Promise<Height> {
     return await this.#submit(blocks, options, { checksKeys: false, dryRun: true, searchedFrom })
   }

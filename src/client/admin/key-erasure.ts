@@ -72,7 +72,7 @@ export interface FoundBlocks {
   readonly blocks: NamedBlocks
   /** set if a search has found the blocks: the first height that it could see */
   readonly searchedFrom?: Height | undefined
-  /** the end of the catalog before that search began */
+  /** that search counts for the erasures below this height in the catalog */
   readonly searchedAt?: Height | undefined
   /** true if the partition has lost records, by a trim, a compaction or a recovery */
   readonly hasUnsearched?: boolean

@@ -3,7 +3,6 @@
  * are in progress. An entry may be about a stream with copies, whose erasures became due later than the originals.
  */
 import { isPending } from '../../cluster/state/erasures.js'
-import { stepsSince } from '../../cluster/state/steps.js'
 import { isMerged } from '../../protocols/admin/merged-erasure.js'
 import { begunAfter, haveSearched } from './covered-request.js'
 import { PersonReferences } from './person-references.js'
@@ -211,7 +210,7 @@ export class ErasureCoverage {
       return { since: Infinity, below: ownBelow }
     }
     const graph = this.#catalog.copyGraph()
-    const sinces = this.#sincesUpstream(stream, this.#narrowed(stream, entry))
+    const sinces = graph.sincesUpstream(stream, this.#narrowed(stream, entry), this.#covered)
     let since = sinces.get(this.#root) ?? Infinity
     const inTargets = [...sinces.keys()].filter(one => one !== this.#root)
       .reduce((last, target) => Math.max(last, graph.target(target)?.foundDueBelow ?? 0), ownBelow)
@@ -233,28 +232,6 @@ export class ErasureCoverage {
   /** Returns the height at which the first erasure became due that names some of the entry's heights. */
   #narrowed (stream: StreamId, { since = 0, heights }: PlaceEntry): Height {
     return heights == null ? since : this.#catalog.dueErasures.firstDue(stream, heights, since)
-  }
-
-  /**
-   * Follows the copies back to their sources. For each stream on the way, returns the height from which its erasures
-   * may have led to what became due in `stream` from the height `since` on.
-   */
-  #sincesUpstream (stream: StreamId, since: Height): Map<StreamId, Height> {
-    const graph = this.#catalog.copyGraph()
-    const sinces = new Map([[stream, since]])
-    const changed = [stream]
-    for (const target of changed) {
-      const passes = stepsSince(graph.target(target)?.passes ?? [], sinces.get(target)!)
-      const inSources = Math.min(...passes.map(({ value }) => value))
-      for (const { source } of graph.to(target).filter(({ source }) => this.#covered.has(source))) {
-        if (inSources < (sinces.get(source) ?? Infinity)) {
-          sinces.set(source, inSources)
-          changed.push(source)
-        }
-      }
-    }
-
-    return sinces
   }
 
   #recentOf (stream: StreamId): Erasure[] {

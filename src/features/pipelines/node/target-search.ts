@@ -385,17 +385,18 @@ export class TargetSearch {
   }
 
   /** Returns the target's first kept height if it has lost records, among which there may have been copies. */
-  #searchedFrom ({ since, erased }: Round, { descriptor }: DescribedSegment): Height | undefined {
+  #searchedFrom ({ since }: Round, { descriptor }: DescribedSegment): Height | undefined {
     const { catalog } = this.#options
     const from = descriptor.firstKept?.height ?? 0
     if (from === 0 && descriptor.lastRecovery == null && catalog.unsearchedBelow(this.#stream) === 0) {
       return undefined
     }
     // Each recorded search makes the further targets search too. Among streams that copy each other, that has to end.
-    const isRepeat = from <= catalog.unsearchedBelow(this.#stream) &&
-      [...erased.keys()].every(source => catalog.erasuresOf(source).every(({ due = -1 }) => due < since))
+    const upstream = catalog.copyGraph().before(this.#stream)
+    const isEcho = upstream.has(this.#stream) && from <= catalog.unsearchedBelow(this.#stream) &&
+      [...upstream].every(source => (catalog.erasedSummaryOf(source)?.lastDue ?? -1) < since)
 
-    return isRepeat && catalog.copyGraph().after([this.#stream]).has(this.#stream) ? undefined : from
+    return isEcho ? undefined : from
   }
 
   /** Replaces this node's report. It keeps what the node has reported of its last finished round. */

@@ -3,6 +3,7 @@ import { expect } from 'chai'
 import { PRODUCERS_AHEAD } from '../../src/chain/producer.js'
 import { CatalogClient } from '../../src/client/admin/catalog-client.js'
 import { backup, restore } from '../../src/features/backup/index.js'
+import { TargetSearch } from '../../src/features/pipelines/node/target-search.js'
 import { TargetWriter } from '../../src/features/transactions/node/target-writer.js'
 import { eventually } from '../cluster/eventually.js'
 import { mountStore } from '../cluster/memory-directory.js'
@@ -185,8 +186,7 @@ describe("a person's search in a target", () => {
     await orders.append({ key: 'ada', value: SECRET })
     await pipe(orders, invoices)
     await backup(client, BACKUP)
-    await invoices.remove({ graceMs: 0 })
-    await eventually('it is purged', async () => (await client.listRemoved()).length === 0)
+    await purge(invoices)
     await orders.eraseKey('ada', ADA)
     await cluster.sleep(20_000)
     await shipments.eraseKey('ada', ADA)
@@ -423,6 +423,101 @@ describe("a person's search in a target", () => {
     await shipments.eraseKey('ada', ADA)
     expect(await outcome(60_000)).to.deep.equal(['done', false])
   })
+
+  async function purge (stream: Stream): Promise<void> {
+    await stream.remove({ graceMs: 0 })
+    await eventually('it is purged', async () => (await client.listRemoved()).length === 0)
+  }
+
+  it("doesn't count before the purge of a source that was never searched", async () => {
+    const staging = await client.createStream('staging', RECORDS)
+    await transact(orders, staging)
+    await transact(staging, shipments)
+    await orders.append({ key: 'ada', value: SECRET })
+    await transact(orders, staging)
+    await orders.eraseKey('ada', ADA)
+    await shipments.eraseKey('ada', ADA)
+    await transact(staging, shipments)
+    await purge(staging)
+    expect(await outcome(60_000)).to.deep.equal(['your action', true])
+
+    await shipments.eraseKey('ada', ADA)
+    expect(await outcome(60_000)).to.deep.equal(['done', false])
+  })
+
+  it('still counts after the purge of a source that was searched', async () => {
+    const staging = await client.createStream('staging', { ...RECORDS, partitions: 2 })
+    await orders.append({ key: 'ada', value: SECRET })
+    await transact(orders, staging)
+    await staging.append({ key: 'eve', value: 'eve' }, { partition: 1 })
+    await transact(staging, shipments)
+    for (const stream of [orders, staging, shipments]) {
+      await stream.eraseKey('ada', ADA)
+    }
+    await purge(staging)
+
+    expect(await outcome(60_000)).to.deep.equal(['done', false])
+  })
+
+  it("doesn't count before a removed source has returned, and lost its copy", async () => {
+    const invoices = await client.createStream('invoices', RECORDS)
+    await pipe(orders, invoices)
+    await transact(invoices, shipments)
+    await orders.append({ key: 'ada', value: SECRET })
+    await pipe(orders, invoices)
+    await invoices.remove()
+    await orders.eraseKey('ada', ADA)
+    await shipments.eraseKey('ada', ADA)
+    const undo = patch(TargetSearch.prototype, 'hasWork', () => () => false)
+    try {
+      const returned = await client.undeleteStream('invoices')
+      await transact(returned, shipments)
+      await returned.trim({ before: 'end' })
+    } finally {
+      undo()
+    }
+    expect(await outcome(60_000)).to.deep.equal(['your action', true])
+
+    await shipments.eraseKey('ada', ADA)
+    expect(await outcome(60_000)).to.deep.equal(['done', false])
+  })
+
+  it("doesn't end a cycle if it finds nothing because of a trim", async () => {
+    const work = await client.createStream('work', RECORDS)
+    await transact(orders, work)
+    await transact(work, shipments)
+    await transact(shipments, work, { keyOf: key => key === 'bob' ? 'retry' : undefined })
+    await orders.append({ key: 'ada', value: SECRET })
+    await transact(orders, work)
+    await orders.eraseKey('ada', ADA)
+    await shipments.eraseKey('ada', ADA)
+    await transact(work, shipments)
+    await work.trim({ before: 'end' })
+    await work.eraseKey('ada', ADA)
+    await work.eraseKey('ada', ADA)
+    expect(await outcome(60_000)).to.deep.equal(['your action', true])
+
+    for (const stream of [shipments, work, shipments]) {
+      await stream.eraseKey('ada', ADA)
+    }
+    expect(await outcome(60_000)).to.deep.equal(['done', false])
+  })
+
+  for (const [state, erasable] of [['your action', true], ['kept', false]] as const) {
+    it(`ends as ${state} behind a partition in which another erasure has named the result`, async () => {
+      const seats = await client.createStream('seats', { ...RECORDS, partitions: 2 })
+      const mails = await client.createStream('mails', { ...RECORDS, erasable })
+      await orders.append({ key: 'ada', value: SECRET })
+      await transact(orders, seats, { partition: 1 })
+      await (erasable ? transact(seats, mails) : pipe(seats.partitions[1]!, mails))
+      await seats.eraseKey('ada', { delayMs: 0, reference: 'another' })
+      await cluster.sleep(20_000)
+      await orders.eraseKey('ada', ADA)
+      await seats.eraseKey('ada', ADA)
+
+      expect(await outcome(60_000)).to.deep.equal([state, true])
+    })
+  }
 
   it('makes no request if one partition refuses', async () => {
     const target = await createTrimmedTarget(false)

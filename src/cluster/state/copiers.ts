@@ -14,6 +14,7 @@ import { access } from './access.js'
 import { sorted } from './catalog-module.js'
 import { nodeOfPeer } from './cells.js'
 import { members } from './members.js'
+import { returns } from './returns.js'
 import { addSearch } from './searches.js'
 import { withStep } from './steps.js'
 import type { CatenaryError } from '../../base/errors.js'
@@ -27,6 +28,7 @@ import type {
   TargetRecord
 } from '../../chain/pb/catalog.pb.js'
 import type { ApplyContext, CatalogModule } from './catalog-module.js'
+import type { Step } from './steps.js'
 
 /** as many as there can be streams, because each pipeline has a stream of its own */
 export const COPIERS_MAX = 65_536
@@ -215,7 +217,8 @@ function advanced (target: TargetRecord, context: ApplyContext): TargetRecord {
   const witnesses = agreeing.find(reports => reports[needed - 1]?.below === searchedBelow)!
     .filter(({ below }) => below >= searchedBelow)
   const { searchedFrom } = witnesses[0]!
-  const searched = { ...target, searchedBelow, wasPurged: searchedFrom === NOTHING_SEARCHED }
+  const wasPurged = searchedFrom === NOTHING_SEARCHED
+  const searched = { ...target, searchedBelow, wasPurged, interruptions: interruptionsOf(target, wasPurged, context) }
   if (searchedFrom == null) {
     return searched
   }
@@ -223,6 +226,16 @@ function advanced (target: TargetRecord, context: ApplyContext): TargetRecord {
   const since = Math.min(...witnesses.map(report => report.since))
 
   return { ...searched, passes: withStep(target.passes, context.height, since, Math.min) }
+}
+
+/** Returns a target's interruptions after a search. Until such a search, its copies may still have been passed on. */
+function interruptionsOf (target: TargetRecord, isPurged: boolean, { height, part }: ApplyContext): readonly Step[] {
+  const { stream, searchedBelow, wasPurged = false, interruptions } = target
+  const hasReturned = (part(returns).get(stream)?.at(-1)?.last ?? -1) >= searchedBelow
+
+  return hasReturned || (isPurged && !wasPurged)
+    ? withStep(interruptions, height, searchedBelow, Math.min)
+    : interruptions
 }
 
 /** Records that some erasures depend on earlier ones in the target, which have named their copies. */
@@ -265,6 +278,7 @@ function unsearchedTarget (stream: StreamId, whole: StreamId): TargetRecord {
     searchedBelow: 0,
     reports: [],
     passes: [],
+    interruptions: [],
     untraced: [],
     kept: [],
     keptEnd: 0,

@@ -50,9 +50,13 @@ export function complete (
 }
 
 /** Forgets the requests whose repeats have become due. */
-export function dropRepeated (partial: PartialRequests, due: ReadonlySet<Height>): void {
+export function dropRepeated (partial: PartialRequests, due: readonly Height[]): void {
+  const lastRequests = new Set(due.filter(height => !partial.has(height)))
+  if (lastRequests.size === 0) {
+    return
+  }
   for (const { height, repeatedBy = -1 } of partial.values()) {
-    if (due.has(repeatedBy)) {
+    if (lastRequests.has(repeatedBy)) {
       partial.delete(height)
     }
   }

@@ -167,7 +167,7 @@ export class Targets implements DataPlace {
       : this.#kept(about)
 
     return [
-      ...copiers.filter(({ kind, source }) => kind === 'transactions' && about === whole && catalog.lastDue.has(source))
+      ...copiers.filter(({ kind }) => kind === 'transactions' && about === whole)
         .map(({ source: stream, height: since }) => (
           { ...action, stream, since, detail: `a group's transactions have written results to it. ${remedy}` }
         )),

@@ -212,17 +212,22 @@ export class ErasureCoverage {
     const graph = this.#catalog.copyGraph()
     const sinces = graph.sincesUpstream(stream, this.#narrowed(stream, entry), this.#covered)
     let since = sinces.get(this.#root) ?? Infinity
-    const inTargets = [...sinces.keys()].filter(one => one !== this.#root)
+    let below = [...sinces.keys()].filter(one => one !== this.#root)
       .reduce((last, target) => Math.max(last, graph.target(target)?.foundDueBelow ?? 0), ownBelow)
-    let below = inTargets
+    // A person's search doesn't see what was erased before, so it depends on all earlier erasures in all partitions.
+    const wholeOf = (partition: StreamId): StreamId => graph.target(partition)?.whole ?? partition
+    const inWholes = new Map<StreamId, Height>()
+    for (const [partition, height] of sinces) {
+      inWholes.set(wholeOf(partition), Math.min(height, inWholes.get(wholeOf(partition)) ?? Infinity))
+    }
     for (const { request, original } of this.#followUps.values()) {
-      const inStream = sinces.get(request.stream) ?? Infinity
+      const inStream = inWholes.get(wholeOf(request.stream)) ?? Infinity
       if (request.due != null && request.due >= inStream) {
         const due = isMerged(original)
           ? this.#merged.firstAnswered(this.#root, request.stream, inStream)
           : original.due!
         since = Math.min(since, due)
-        below = request.due < inTargets ? Math.max(below, original.due! + 1) : below
+        below = Math.max(below, original.due! + 1)
       }
     }
 

@@ -43,14 +43,16 @@ export class MergedRequests {
     const { root, upstream, inCycle } = path
     const late = this.#lateRequests(path, recentOf)
     const counts = [...upstream, ...partitions].map(one => this.#countOf(one))
+    const graph = this.#catalog.copyGraph()
+    const interruptions = [...upstream].map(stream => graph.target(stream)?.interruptions.at(-1)?.last)
     const [source] = upstream
     const name = `${root} ${source} ${partitions[0]} ${trimmedTo == null}`
-    const inputs = `${counts.join()} ${late.map(({ height }) => height).join()} ${inCycle.size} ${trimmedTo}`
+    const inputs = JSON.stringify([counts, interruptions, late.map(({ height }) => height), inCycle.size, trimmedTo])
 
     return this.#recall(name, inputs, () => {
       const answers = Map.groupBy(partitions.flatMap(partition => this.#read(partition)), ({ reference }) => reference)
       const originals = this.#read(root)
-      const times = new SearchTimes(this.#catalog.copyGraph(), path, stream => {
+      const times = new SearchTimes(graph, path, stream => {
         const merged = stream === root ? originals : this.#read(stream)
         return [...merged, ...late.filter(one => one.stream === stream)]
       })

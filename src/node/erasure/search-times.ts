@@ -1,11 +1,13 @@
 /**
- * Decides from when on a person's search in a target counts. A record can be copied until its erasure is due. So the
- * search has to follow every erasure of the person's records on the way to that target, also those by the nodes.
+ * Decides from when on a person's search in a target counts. It has to follow the last moment at which any stream on
+ * the way could still pass the person's records on. That ends with a person's search in that stream, with the nodes'
+ * erasure of its copies, or with its purge.
  */
 import { firstIndexIn } from '../../base/first-index.js'
 import { referenceOf } from '../../cluster/state/erasures.js'
 import type { Height, StreamId } from '../../chain/index.js'
 import type { CopyGraph } from '../../cluster/copy-graph.js'
+import type { Copier } from '../../cluster/state/copiers.js'
 import type { CoveredRequest } from './covered-request.js'
 
 /** The streams through which a root's records can reach a target. */
@@ -21,6 +23,8 @@ export interface CopyPath {
 interface Delays {
   /** for each reference, the last height in the catalog at which an erasure became due; Infinity if one is pending */
   readonly byReference: ReadonlyMap<string, Height>
+  /** for each reference, the highest `searchedAt` of its searches in the whole stream */
+  readonly searchedAt: ReadonlyMap<string, Height>
   /** the nodes' erasures of copies, ordered by `since`. `due` is the highest value up to that entry */
   readonly ofCopies: ReadonlyArray<{ readonly since: Height, readonly due: Height }>
 }
@@ -36,7 +40,11 @@ export function copyPathOf (
   const upstream = new Set([source])
   for (const stream of upstream) {
     for (const copier of graph.to(stream).filter(({ source }) => covered.has(source))) {
-      upstream.add(copier.source)
+      // A person's search only makes requests in some of its stream's partitions.
+      const searched = copier.kind === 'transactions' ? graph.partitionsOf(copier) : []
+      for (const one of [copier.source, ...searched]) {
+        upstream.add(one)
+      }
     }
   }
 
@@ -55,9 +63,7 @@ export class SearchTimes {
     this.#graph = graph
     this.#root = path.root
     for (const stream of path.upstream) {
-      // In a cycle, the person's search is among these requests too. So the searches end with one that finds nothing.
-      const requests = requestsOf(stream).filter(({ blocks }) => blocks > 0 || !path.inCycle.has(stream))
-      this.#delays.set(stream, delaysOf(requests))
+      this.#delays.set(stream, delaysOf(requestsOf(stream), path.inCycle.has(stream)))
     }
     for (const request of requestsOf(path.root)) {
       const reference = referenceOf(request)
@@ -74,11 +80,13 @@ export class SearchTimes {
     }
     const changed = [...this.#delays.keys()]
     for (const source of changed) {
-      for (const target of this.#targetsOf(source, lastDue.get(source)!)) {
-        const due = this.#lastCopiesDue(target, lastDue.get(source)!)
-        if (due > lastDue.get(target)!) {
-          lastDue.set(target, due)
-          changed.push(target)
+      const sourceDue = lastDue.get(source)!
+      for (const copier of this.#graph.from(source).filter(({ height }) => height <= sourceDue)) {
+        for (const [target, due] of this.#endsOf(copier, sourceDue, reference)) {
+          if (due > lastDue.get(target)!) {
+            lastDue.set(target, due)
+            changed.push(target)
+          }
         }
       }
     }
@@ -86,31 +94,55 @@ export class SearchTimes {
     return Math.max(...lastDue.values())
   }
 
-  /** Returns the streams on the path in which the nodes look for the copies of a source's erasure at this height. */
-  #targetsOf (source: StreamId, at: Height): StreamId[] {
-    return this.#graph.from(source).filter(({ kind, height }) => kind !== 'transactions' && height <= at)
-      .flatMap(copier => this.#graph.partitionsOf(copier))
-      .filter(target => this.#delays.has(target))
+  /** Returns until when each of a copier's partitions on the path had copies that no person's search has ended. */
+  #endsOf (copier: Copier, originalsDue: Height, reference: string): Array<[StreamId, Height]> {
+    const targets = this.#graph.partitionsOf(copier).filter(target => this.#delays.has(target))
+    if (copier.kind !== 'transactions') {
+      return targets.map(target => [target, this.#lastCopiesDue(target, originalsDue)])
+    }
+    const isSearched = targets.some(target =>
+      (this.#delays.get(target)!.searchedAt.get(reference) ?? -1) > originalsDue
+    )
+
+    return isSearched
+      ? []
+      : targets.map(target => [target, this.#graph.target(target)?.interruptions.at(-1)?.last ?? -1])
   }
 
-  /** Returns when the nodes last erased copies that may be those of originals up to a height in the catalog, or -1. */
+  /** Returns when the nodes last dealt with the possible copies of originals up to a height in the catalog, or -1. */
   #lastCopiesDue (target: StreamId, originalsDue: Height): Height {
     const { ofCopies } = this.#delays.get(target)!
+    const erasedAt = ofCopies[firstIndexIn(ofCopies, ({ since }) => since > originalsDue) - 1]?.due ?? -1
+    const interruption = this.#graph.target(target)?.interruptions.findLast(({ value }) => value <= originalsDue)
 
-    return ofCopies[firstIndexIn(ofCopies, ({ since }) => since > originalsDue) - 1]?.due ?? -1
+    return Math.max(erasedAt, interruption?.last ?? -1)
   }
 }
 
-function delaysOf (requests: readonly CoveredRequest[]): Delays {
+/**
+ * In a cycle, the person's search is among these requests too. So the searches end with one that finds nothing, in a
+ * partition that has lost no records since the search before. A lost record may have been copied in between.
+ */
+function delaysOf (requests: readonly CoveredRequest[], isInCycle: boolean): Delays {
   const byReference = new Map<string, Height>()
+  const searchedAt = new Map<string, Height>()
+  const lostBelow = new Map<string, Height>()
   const ofCopies: Array<{ since: Height, due: Height }> = []
-  for (const request of requests) {
-    const { copiesSince, due = Infinity } = request
+  for (const request of requests.toSorted((a, b) => a.height - b.height)) {
+    const { height, blocks, copiesSince, searchedFrom, due = Infinity } = request
     const reference = referenceOf(request)
-    if (copiesSince == null) {
-      byReference.set(reference, Math.max(due, byReference.get(reference) ?? -1))
-    } else {
+    if (copiesSince != null) {
       ofCopies.push({ since: copiesSince, due })
+      continue
+    }
+    if (!isInCycle || blocks > 0 || (searchedFrom ?? 0) > (lostBelow.get(reference) ?? 0)) {
+      byReference.set(reference, Math.max(due, byReference.get(reference) ?? -1))
+    }
+    if (searchedFrom != null) {
+      lostBelow.set(reference, searchedFrom)
+    }
+    if (searchedFrom != null && request.isOfPartition !== true) {
+      searchedAt.set(reference, Math.max(request.searchedAt ?? height, searchedAt.get(reference) ?? -1))
     }
   }
   let highest = -1
@@ -119,5 +151,5 @@ function delaysOf (requests: readonly CoveredRequest[]): Delays {
     entry.due = highest
   }
 
-  return { byReference, ofCopies }
+  return { byReference, searchedAt, ofCopies }
 }

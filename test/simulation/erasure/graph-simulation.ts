@@ -15,7 +15,8 @@ const ROOT = 'orders'
 const TARGETS = ['work', 'retry', 'mails'] as const
 const SECRET = 'ada@example.com'
 const REFERENCE = 'ada'
-const STEPS = 16
+/** the numbers of operations after the erasure. More would mostly find the record by chance, and hide a fault */
+const STEPS = [0, 1, 2, 4, 6]
 /** A record is copied at most this often, so that cycles end. Each copy adds one character. */
 const HOPS_MAX = 4
 /** how long a worker runs, in ms. That is less than one search of the nodes takes, so the two can overlap */
@@ -43,14 +44,13 @@ export class GraphSimulation {
 
   /** The number is an operation's weight. */
   readonly #operations: ReadonlyArray<readonly [number, () => Promise<void>]> = [
-    [6, async () => await this.#work(this.#pick(this.#edges))],
-    [6, async () => await this.#erase(this.#pick(TARGETS), 'ada', REFERENCE, this.#pick([0, 0, DELAY_MS]))],
-    [1, async () => await this.#erase(this.#pick(TARGETS), 'ada', 'another')],
+    [2, async () => await this.#work(this.#pick(this.#edges))],
+    [5, async () => await this.#overtake(this.#pick(this.#edges))],
+    [1, async () => await this.#erase(this.#pick(TARGETS), 'ada', REFERENCE, this.#pick([0, DELAY_MS]))],
     [1, async () => await this.#erase(this.#pick([ROOT, ...TARGETS]), 'bob', 'bob')],
-    [3, async () => await this.#trim(this.#pick([ROOT, ...TARGETS]))],
-    [1, async () => await this.#remove(this.#pick(TARGETS), this.#pick([0, GRACE_MS]))],
+    [1, async () => await this.#lose(this.#pick([ROOT, ...TARGETS]))],
     [1, async () => await this.#undelete()],
-    [3, async () => await this.#wait(this.#pick([1_000, 5_000, 20_000]))]
+    [1, async () => await this.#wait(this.#pick([1_000, 5_000, 20_000]))]
   ]
 
   constructor (seed: number, trace: (line: string) => void) {
@@ -66,11 +66,11 @@ export class GraphSimulation {
       this.#client = await this.#cluster.operator()
       await this.#connect()
       await this.#append('ada', SECRET)
-      await this.#operate(this.#pick([2, 6]), async () => await this.#work(this.#pick(this.#edges)))
-      await this.#operate(this.#pick([0, 4]))
-      await this.#erase(ROOT, 'ada', REFERENCE, this.#pick([0, DELAY_MS]))
-      for (let step = 0; step < STEPS; step++) {
-        await this.#operate(1)
+      await this.#spread()
+      await this.#erase(ROOT, 'ada', REFERENCE, this.#pick([0, 0, DELAY_MS]))
+      const weighted = this.#operations.flatMap(([weight, run]) => Array.from({ length: weight }, () => run))
+      for (let left = this.#pick(STEPS); left > 0; left--) {
+        await this.#pick(weighted)()
         await this.#checkedReport()
       }
       await this.#finish()
@@ -86,8 +86,8 @@ export class GraphSimulation {
     for (const name of names) {
       this.#streams.set(name, await this.#client.createStream(name, { partitions, compression: 'none' }))
     }
-    const tree = TARGETS.map((to, index) => ({ from: this.#pick(names.slice(0, index + 1)), to }))
-    const more = Array.from({ length: this.#pick([0, 1, 2]) }, () => ({
+    const tree = TARGETS.map((to, index) => ({ from: this.#pick([names[index]!, ...names.slice(0, index + 1)]), to }))
+    const more = Array.from({ length: this.#pick([0, 1, 2, 3]) }, () => ({
       from: this.#pick(names),
       to: this.#pick(names)
     }))
@@ -100,11 +100,32 @@ export class GraphSimulation {
     }
   }
 
-  async #operate (times: number, operation?: () => Promise<void>): Promise<void> {
-    const weighted = this.#operations.flatMap(([weight, run]) => Array.from({ length: weight }, () => run))
-    for (let count = 0; count < times; count++) {
-      await (operation ?? this.#pick(weighted))()
+  /** Copies Ada's record along some of the edges. Their sources may lose it afterwards. */
+  async #spread (): Promise<void> {
+    const edges = this.#edges.slice(0, 1 + randomInteger(this.#random, 0, this.#edges.length))
+    for (const edge of edges) {
+      await this.#work(edge)
     }
+    for (const { from } of edges.filter(() => this.#pick([true, false, false]))) {
+      await this.#lose(from)
+    }
+  }
+
+  /** The officer searches an edge's target, and then the record moves there from the edge's source. */
+  async #overtake (edge: Edge): Promise<void> {
+    await this.#erase(edge.to, 'ada', REFERENCE)
+    await this.#work(edge)
+    await this.#lose(edge.from)
+  }
+
+  /** Takes Ada's record out of a stream in a way that the officer doesn't know of. */
+  async #lose (name: string): Promise<void> {
+    const ways = [
+      async () => await this.#trim(name),
+      async () => await this.#erase(name, 'ada', 'another'),
+      async () => await this.#remove(name, this.#pick([0, GRACE_MS]))
+    ]
+    await (name === ROOT ? this.#trim(name) : this.#pick(ways)())
   }
 
   /** Does what the report asks, until it is done. */

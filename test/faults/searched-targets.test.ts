@@ -509,7 +509,11 @@ describe("a person's search in a target", () => {
       const mails = await client.createStream('mails', { ...RECORDS, erasable })
       await orders.append({ key: 'ada', value: SECRET })
       await transact(orders, seats, { partition: 1 })
-      await (erasable ? transact(seats, mails) : pipe(seats.partitions[1]!, mails))
+      if (erasable) {
+        await transact(seats, mails)
+      } else {
+        await pipe(seats.partitions[1]!, mails)
+      }
       await seats.eraseKey('ada', { delayMs: 0, reference: 'another' })
       await cluster.sleep(20_000)
       await orders.eraseKey('ada', ADA)

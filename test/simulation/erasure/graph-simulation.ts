@@ -125,7 +125,8 @@ export class GraphSimulation {
       async () => await this.#erase(name, 'ada', 'another'),
       async () => await this.#remove(name, this.#pick([0, GRACE_MS]))
     ]
-    await (name === ROOT ? this.#trim(name) : this.#pick(ways)())
+    const way = name === ROOT ? ways[0]! : this.#pick(ways)
+    await way()
   }
 
   /** Does what the report asks, until it is done. */

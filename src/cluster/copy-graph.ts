@@ -1,6 +1,7 @@
 /** Which partitions get copies of which, and which of them still have to be searched, by one state of the catalog. */
 import { partOf } from './state/catalog-state.js'
 import { copiers } from './state/copiers.js'
+import { erasures } from './state/erasures.js'
 import { recoveries } from './state/recoveries.js'
 import { returns } from './state/returns.js'
 import { stepsSince } from './state/steps.js'
@@ -84,6 +85,17 @@ export class CopyGraph {
   }
 
   /**
+   * Returns true if a partition is in a cycle, and no request before it has become due since a height in the catalog.
+   * Each recorded search makes the further targets search too, so what is left to search for is only an echo.
+   */
+  hasOnlyEchoes (stream: StreamId, since: Height): boolean {
+    const { summaries } = partOf(this.#state, erasures)
+    const upstream = this.before(stream)
+
+    return upstream.has(stream) && [...upstream].every(source => (summaries.get(source)?.lastDue ?? -1) < since)
+  }
+
+  /**
    * Follows the copies back to their sources. For each stream on the way, returns the height from which its erasures
    * may have led to what became due in `stream` from the height `since` on.
    *
@@ -140,6 +152,9 @@ export class CopyGraph {
    */
   open (stream: StreamId): OpenCopier[] {
     const isPurged = partOf(this.#state, streams).purged.has(stream)
+    if (isPurged && this.target(stream)?.wasPurged === true && this.hasOnlyEchoes(stream, this.searchedBelow(stream))) {
+      return []
+    }
 
     return this.to(stream)
       .filter(({ kind }) => kind !== 'transactions' || isPurged)

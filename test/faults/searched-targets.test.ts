@@ -445,6 +445,19 @@ describe("a person's search in a target", () => {
     expect(await outcome(60_000)).to.deep.equal(['done', false])
   })
 
+  it("isn't needed in a purged cycle", async () => {
+    const work = await client.createStream('work', RECORDS)
+    await orders.append({ key: 'ada', value: SECRET })
+    await pipe(orders, work)
+    await pipe(work, shipments)
+    await transact(shipments, work, { keyOf: key => key === 'bob' ? 'retry' : undefined })
+    await purge(work)
+    await purge(shipments)
+    await orders.eraseKey('ada', ADA)
+
+    expect(await outcome(60_000)).to.deep.equal(['done', false])
+  })
+
   it('still counts after the purge of a source that was searched', async () => {
     const staging = await client.createStream('staging', { ...RECORDS, partitions: 2 })
     await orders.append({ key: 'ada', value: SECRET })

@@ -391,10 +391,8 @@ export class TargetSearch {
     if (from === 0 && descriptor.lastRecovery == null && catalog.unsearchedBelow(this.#stream) === 0) {
       return undefined
     }
-    // Each recorded search makes the further targets search too. Among streams that copy each other, that has to end.
-    const upstream = catalog.copyGraph().before(this.#stream)
-    const isEcho = upstream.has(this.#stream) && from <= catalog.unsearchedBelow(this.#stream) &&
-      [...upstream].every(source => (catalog.erasedSummaryOf(source)?.lastDue ?? -1) < since)
+    const isEcho = from <= catalog.unsearchedBelow(this.#stream) &&
+      catalog.copyGraph().hasOnlyEchoes(this.#stream, since)
 
     return isEcho ? undefined : from
   }

@@ -100,7 +100,10 @@ async function read (address, streamId) {
     if (end != null) {
       break
     }
-    await wire.ask('ReadCredit', { bytes: frames.length })
+    // A credit of 0 bytes would be an empty message, which the node takes for the next request.
+    if (frames.length > 0) {
+      await wire.ask('ReadCredit', { bytes: frames.length })
+    }
   }
   await wire.close()
 

@@ -11,6 +11,7 @@ import { LocalCluster } from '../cluster/local-cluster.js'
 import { compile } from '../compiler.js'
 import { Postgres } from '../faults/postgres.js'
 import { lacks } from '../needs.js'
+import { takeLines } from '../node-logs.js'
 import { outputOf, snippetsOf, WITHOUT_ADDON } from '../docs/snippets.js'
 
 const FOLDER = join(import.meta.dirname, '../../../examples')
@@ -67,6 +68,7 @@ describe('examples', () => {
       // A test runner also reports durations, and details that depend on its version.
       const found = output.filter(line => name !== 'test-your-program.js' || /^(ok|not ok|# pass|# fail) /.test(line))
       expect(found).to.deep.equal(lines)
+      expect(takeLines(), 'a message that broke a protocol').not.to.match(/\/catenary\/\w+\/1 of \w+: /)
     })
   }
 

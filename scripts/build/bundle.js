@@ -67,6 +67,7 @@ const LEFT_OUT_OF_CONSOLE = [
   'dist/src/features/groups/client/call-handler.js',
   'dist/src/features/groups/client/delivery.js',
   'dist/src/features/pipelines/client/find-copies.js',
+  'dist/src/features/pipelines/client/copied-data.js',
   'dist/src/client/write/writer.js',
   'dist/src/client/write/sequence-writer.js',
   'dist/src/client/write/shared-writer.js',

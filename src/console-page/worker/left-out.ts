@@ -25,6 +25,7 @@ export {
   leftOut as linkPath,
   leftOut as NodeRemoval,
   leftOut as requestAsOne,
+  leftOut as routeInto,
   leftOut as runAsMember,
   leftOut as settleAfter,
   leftOut as settleBatch,

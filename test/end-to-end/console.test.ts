@@ -77,6 +77,11 @@ describe('the console', () => {
     browser = path == null ? undefined : await ConsoleWindow.start(path)
   })
 
+  // Chromium warns if a page is left while it connects to a node, and the next test must not get that warning.
+  afterEach(async () => {
+    browser = await browser?.replace()
+  })
+
   after(async () => {
     await browser?.stop()
     await server.stop()
@@ -614,7 +619,6 @@ describe('the console', () => {
       await browser.run("location.hash = '#/pipelines'")
       await browser.textWith('0 pipelines')
     } finally {
-      await browser.open('about:blank')
       await own.stop()
     }
   })
@@ -662,7 +666,6 @@ describe('the console', () => {
       await browser.run("location.hash = '#/stream/clicks/0'")
       await browser.textWith(/clicks\/0[^]*a partition of clicks[^]*in 0[^]*counting/)
     } finally {
-      await browser.open('about:blank')
       await own.stop()
       await clicks.remove({ graceMs: 0 })
     }
@@ -707,7 +710,6 @@ describe('the console', () => {
       expect(await browser.violations()).to.deep.equal([])
       expect(browser.messages).to.deep.equal([])
     } finally {
-      await browser.open('about:blank')
       await own.stop()
     }
   })
@@ -738,7 +740,6 @@ describe('the console', () => {
       await browser.textWith(/^9 records found in 450,/m)
       expect(await browser.violations()).to.deep.equal([])
     } finally {
-      await browser.open('about:blank')
       await own.stop()
       await shop.remove({ graceMs: 0 })
     }
@@ -763,7 +764,6 @@ describe('the console', () => {
       await browser.textWith(/1 of 3 copies[^]*0, archived[^]*Archive\s+archived/)
       expect(await browser.violations()).to.deep.equal([])
     } finally {
-      await browser.open('about:blank')
       await own.stop()
       await archiving.stop()
       await rm(folder, { recursive: true })
@@ -825,8 +825,6 @@ describe('the console', () => {
       await browser.textWith(/^(?![^]*No node answers)[^]*1 node, 1 stream/)
     } finally {
       await site.stop()
-      await browser.open('about:blank')
-      browser.messages.length = 0 // the lost connections
       await closed.stop()
     }
   })
@@ -872,8 +870,6 @@ describe('the console', () => {
       await browser.textWith('pay 10') // The rows are replaced batch by batch, and this one is in the second segment.
       expect(await marks()).to.deep.equal(['verified', 'verified'])
     } finally {
-      await browser.open('about:blank')
-      browser.messages.length = 0 // the lost connections
       await own.stop()
       await failing.stop()
     }
@@ -897,8 +893,6 @@ describe('the console', () => {
       expect(await stored('keys')).to.deep.equal([])
       expect(await stored('segments')).to.deep.equal([orders.id])
     } finally {
-      await browser.open('about:blank')
-      browser.messages.length = 0 // browsers ignore one of the headers without TLS
       await site.stop()
     }
   })
@@ -935,7 +929,6 @@ describe('the console', () => {
       await browser.textWith(SCRIPT)
       expect(browser.messages).to.deep.equal([])
     } finally {
-      await browser.open('about:blank')
       await own.stop()
     }
     const missing = await startConsole(client, { page: cluster.dir }).catch((err: Error) => err)

@@ -47,6 +47,14 @@ export class ConsoleWindow {
     return new ConsoleWindow(browser, page, await page.context().newCDPSession(page))
   }
 
+  /** Closes this tab, and returns an empty one with the same cookies and storage, but without this one's messages. */
+  async replace (): Promise<ConsoleWindow> {
+    const page = await this.page.context().newPage()
+    await this.page.close()
+
+    return await ConsoleWindow.of(this.browser, page)
+  }
+
   async open (url: string): Promise<void> {
     await this.page.goto(url, { waitUntil: 'commit' })
   }

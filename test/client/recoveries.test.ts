@@ -78,6 +78,18 @@ describe('a recovered stream', () => {
       })
     }
 
+    it("from the position after each batch, also between the recovery's own blocks", async () => {
+      const { cut, end, resumeAt } = await log.recover(3)
+      put('new')
+      const positions = []
+      const batches = stream.batches({ from: cut - 1, trust: 'node' })
+      for await (const { to } of batches) {
+        positions.push([to, batches.position])
+      }
+
+      expect(positions).to.deep.equal([[cut, cut], [cut + 1, cut], [end, resumeAt], [resumeAt + 1, resumeAt + 1]])
+    })
+
     it('with its last record as the tail, also after two recoveries without a record in between', async () => {
       await log.recover(3)
       const { resumeAt } = await log.recover(log.end)

@@ -150,7 +150,7 @@ export class StreamReader<V = unknown> {
     const get = (): ExactPosition | undefined => {
       const heights = this.#heights()
       const { batch, blocks } = this.#current ?? {}
-      if (batch != null && blocks!.height < batch.to) {
+      if (batch != null && batch.count > 0 && blocks!.height < batch.to) {
         heights[batch.partition - this.#partitions.base] = blocks!.height
       }
       return heights.length === 0 ? this.#start : this.#partitions.positionOf(heights)
@@ -216,7 +216,7 @@ export class StreamReader<V = unknown> {
   }
 
   #advance (cursor: Cursor, batch: ReadBatch): void {
-    cursor.height = positionAfter(batch)
+    cursor.height = positionAfter(batch, cursor.height)
     // Only the first batch sets the horizon, the height up to which the partition was compacted when the read began. A
     // later compaction may drop tombstones that the reader hasn't seen, and only the old horizon lets the read detect
     // that.

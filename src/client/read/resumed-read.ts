@@ -23,11 +23,18 @@ export interface CheckedPartition {
 }
 
 /**
- * Returns the position from which a read continues after a batch. After a recovery's seal, that is the end of the gap,
- * because a position within the gap means that the reader has seen lost records.
+ * Returns the position from which a read continues after a batch. It is never between a recovery's cut and the end of
+ * its gap, because such a position means that the reader has seen lost records. So it passes the producers' blocks only
+ * together with their seal, which may be a recovery's.
+ *
+ * @param before - the position before the batch
  */
-export function positionAfter (batch: ReadBatch): Height {
-  const last = batch instanceof VerifiedBatch ? batch.frames.at(-1) : undefined
+export function positionAfter (batch: ReadBatch, before: Height = batch.from): Height {
+  const frames = batch instanceof VerifiedBatch ? batch.frames : []
+  const last = frames.at(-1)
+  if (last?.kind === BlockKind.producers) {
+    return frames.findLast(({ kind }) => kind === BlockKind.data)?.end ?? before
+  }
   if (last?.kind !== BlockKind.seal || last.end !== batch.to) {
     return batch.to
   }

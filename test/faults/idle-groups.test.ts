@@ -93,6 +93,17 @@ describe('a group without members', () => {
     expect(await group.info()).to.include({ lagRecords: 1, isEstimate: false })
   })
 
+  it('has no lag for the seal after its position if all records are trimmed', async () => {
+    await start()
+    const { stream } = await site.queue(5)
+    const group = stream.group('billing', { from: 'end' })
+    await group.create()
+    await stream.trim({ before: 'end' })
+
+    expect(await group.info()).to.include({ next: 5, end: 7, lagRecords: 0, isEstimate: false })
+    expect(await lags()).to.deep.equal([0])
+  })
+
   it('only has a lag for the records that DeleteRecords has hidden if it will still receive them', async () => {
     await start()
     const { name, stream, native } = await site.queue(5)

@@ -71,6 +71,11 @@ export async function lagOf (
     }
   }
 
+  if (at === from && from < end) {
+    // The read skips trimmed seals without an error, and yields nothing unless a block follows them.
+    at = Math.max(at, await source.heightOf('start', { signal }))
+  }
+
   const more = await source.countBetween(at, end, { signal })
   const age = oldest == null ? {} : { oldestMs: Math.max(0, Math.round((clock.nowMicros() - oldest) / 1000)) }
 

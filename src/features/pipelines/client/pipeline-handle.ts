@@ -31,7 +31,7 @@ export interface PipelineReport {
   readonly upTo: Height
   /** the height at which the source ends; undefined if the source isn't a stream of this cluster */
   readonly end?: Height
-  /** number of the source's records from `upTo` to `end` */
+  /** number of the source's records from `upTo` to `end`, without trimmed ones */
   readonly lag?: number
   /** false if the pipeline was stopped, or has written no checkpoint for so long that another instance may take over */
   readonly isRunning: boolean
@@ -228,7 +228,8 @@ export class PartHandle {
     const { source, upTo, peer, runs, openErasures, released } = checkpoint
     const behind = await this.#source(checkpoint, signal).then(async stream => {
       const { end } = await stream.tail({ signal })
-      return { end, lag: await stream.countBetween(upTo, end, { signal }) }
+      const start = upTo < end ? await stream.heightOf('start', { signal }) : upTo
+      return { end, lag: await stream.countBetween(Math.max(upTo, start), end, { signal }) }
     }).catch(
       (err: unknown) => {
         if (err instanceof CatenaryError) {

@@ -115,6 +115,24 @@ describe('a stream that gets another replication', () => {
     expect(await cluster.recordsOf(stream)).to.equal(30)
   })
 
+  it('passes it on to a companion whose survivors are all trimmed, which then gets no further segments', async () => {
+    cluster = await CopiesCluster.start(3)
+    const stream = await cluster.create('prices', { replication: 1, compact: {} })
+    await cluster.fill(stream, 5)
+    await cluster.until(stream.compact())
+    const companion = await cluster.until(cluster.operator.openPartition(companionName('prices')))
+    await alter(stream, 2) // The companion's open segment is now empty, so a trim keeps it.
+    await cluster.until(stream.trim({ before: 'end' }))
+    await cluster.pass(30_000)
+    const { signal } = new AbortController()
+    const before = await cluster.until(companion.provenDescriptor(signal))
+
+    await alter(stream, 3)
+    await cluster.pass(30_000)
+    const after = await cluster.until(companion.provenDescriptor(signal))
+    expect([after.settings.replication, after.number]).to.deep.equal([3, before.number + 1])
+  })
+
   /** Raises a compacted stream while the only node with its survivors is down. Returns that node. */
   const raiseWithoutSurvivors = async (stream: Stream): Promise<Machine> => {
     await cluster.fill(stream, 15)

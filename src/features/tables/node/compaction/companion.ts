@@ -6,7 +6,13 @@
 import { SEAL_TIMEOUT_MS } from '../../../../actors/shard/segment-owner.js'
 import { withTimeout } from '../../../../base/deadline.js'
 import { BusyError, InvalidArgumentError } from '../../../../base/errors.js'
-import { companionName, FIRST_SEGMENT_BYTES, FRAME_BYTES_MAX, SealReason } from '../../../../chain/index.js'
+import {
+  companionName,
+  FIRST_SEGMENT_BYTES,
+  FRAME_BYTES_MAX,
+  SealReason,
+  startHeightOf
+} from '../../../../chain/index.js'
 import { changeSettings, hasData, trimBefore } from '../../../../node/services/stream-changes.js'
 import { askToTend } from '../../client/compaction.js'
 import { entryAt } from './compaction-job.js'
@@ -109,7 +115,8 @@ export async function tendCompanion (
 ): Promise<void> {
   const { trimBefore: before, change: { replication } } = await companionAllowance(owner, owner.store.end, options)
 
-  await trimBefore(owner, before, options)
+  // A trim may keep its own seal. Trimming that takes another seal, so the replication below would never be changed.
+  await trimBefore(owner, await hasRecords(owner, options) ? before : 0, options)
   if (replication !== owner.descriptor.settings.replication) {
     if (owner.certificate != null) {
       throw new BusyError(`${owner.descriptor.settings.name} gets its new replication in its next segment`)
@@ -119,6 +126,18 @@ export async function tendCompanion (
   if (beforePlan && owner.certificate == null && hasData(owner)) {
     await owner.seal(SealReason.compacting)
   }
+}
+
+/** Returns false if all records of a companion are trimmed. */
+async function hasRecords (owner: SegmentOwner, { client, clock }: CompanionOptions): Promise<boolean> {
+  if (hasData(owner)) {
+    return true
+  }
+  const { descriptor, stream } = owner
+  const signal = clock.timeout(SEAL_TIMEOUT_MS)
+  const companion = await client.openPartition(stream, { signal })
+
+  return !await companion.hadOnlyControlBlocks(startHeightOf(descriptor), descriptor.baseHeight, signal)
 }
 
 /**

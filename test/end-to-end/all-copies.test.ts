@@ -397,27 +397,11 @@ describe('erasing a record', () => {
     await catenary('stream erase notes --record-key ada --now')
     await catenary('stream erase letters --record-key ada --now')
     await catenary('stream erase trail --record-key ada --now --no-tombstone')
-    await Promise.all(
-      [
-        'orders',
-        'chat',
-        'carts',
-        'answers',
-        'parcels',
-        'users',
-        'hooks',
-        'notes',
-        'letters',
-        'trail',
-        'invoices',
-        'orders.dead'
-      ]
-        .map(
-          async name => {
-            await erasedInCluster(await client.openStream(name))
-          }
-        )
-    )
+    // Concurrent reports would keep the nodes, which share this process, from erasing.
+    const erased = ['orders', 'chat', 'carts', 'answers', 'parcels', 'users', 'hooks', 'notes', 'letters', 'trail']
+    for (const name of [...erased, 'invoices', 'orders.dead']) {
+      await erasedInCluster(await client.openStream(name))
+    }
     // a backup and a search of files would fill the buffers again, because they run in the nodes' process here
     const { 'reused buffers': buffers, ...others } = COPIERS
     await eventually('no buffer has it', async () => await buffers!.read() === '', BUFFERS_TIMEOUT_MS)

@@ -12,15 +12,9 @@ import {
   MissedDeletesError,
   TrimmedError
 } from '../../../base/errors.js'
-import {
-  BlockKind,
-  bytesEqual,
-  decodeDescriptor,
-  decodeSealFrame,
-  recoveryThatLost,
-  startHeightOf
-} from '../../../chain/index.js'
+import { BlockKind, bytesEqual, decodeDescriptor, decodeSealFrame, startHeightOf } from '../../../chain/index.js'
 import { UTF_8 } from '../../../chain/records/block-text.js'
+import { lossBefore, positionAfter } from '../../../client/read/resumed-read.js'
 import { SurvivorBatch } from '../../../client/read/survivor-batch.js'
 import { onlyGiven } from '../../../base/undefined-options.js'
 import type { Height } from '../../../chain/index.js'
@@ -184,7 +178,7 @@ export class TableWatch {
           }
         }
         checkNotTrimmed(batch, cursor.first)
-        cursor.height = batch.to
+        cursor.height = positionAfter(batch, cursor.height)
         reading.end = Math.max(reading.end, horizon)
         if (batch.to >= reading.end && loading.delete(reading)) {
           yield* this.#readyUnless(loading)
@@ -214,9 +208,9 @@ export class TableWatch {
     const { stream, height: from, horizon } = cursor
     const { trust, authors, onRejected } = this.#options
     const tail = await stream.tail({ trust, signal })
-    const lost = from == null ? undefined : recoveryThatLost(await stream.recoveries({ signal }), from - 1)
-    if (lost != null && from !== lost.resumeAt) {
-      throw new LostRecordsError(stream.id, lost.id, lost.cut, lost.resumeAt)
+    const loss = from == null ? undefined : lossBefore(await stream.recoveries({ signal }), from)
+    if (loss != null) {
+      throw loss
     }
     const start = cursor.first == null ? 0 : await stream.heightOf('start', { signal })
     if (from != null && from < start) {

@@ -221,6 +221,14 @@ export class PartitionReads {
     return await this.#readsWith().hadOnlyControlBlocks(from, to, signal)
   }
 
+  async skipTrimmedSeals (height: Height, signal: AbortSignal | undefined): Promise<Height> {
+    const start = await this.heightOf('start', { signal })
+    const isSkipped = height < start &&
+      await this.#ask(signal, async signal => await this.hadOnlyControlBlocks(height, start, signal))
+
+    return isSkipped ? start : height
+  }
+
   async checkIsHeight (height: Height, signal: AbortSignal | undefined): Promise<void> {
     const isFar = (segment: DescribedSegment | undefined): boolean =>
       height > (segment?.descriptor.baseHeight ?? 0) + HEIGHTS_AHEAD_MAX

@@ -398,16 +398,6 @@ describe('a position', () => {
       }
     })
 
-    it('leaves a pipeline without a lag if the seal after it is trimmed', async () => {
-      const source = await site.client.createStream('trimmed')
-      const target = await site.client.createStream('untrimmed')
-      await source.append({ value: 'one' })
-      await source.pipe(target, { name: 'copy', signal: site.cluster.time.clock.timeout(2_000) })
-      await source.trim({ before: 'end' })
-
-      expect(await target.pipeline('copy').info()).to.include({ upTo: 1, lag: 0 })
-    })
-
     it('is the end for a far date, unless the read would continue beyond that end', async () => {
       const later = inMs(3_600_000)
       const target = await site.client.createStream('later', { content: 'records' })

@@ -72,8 +72,7 @@ export async function lagOf (
   }
 
   if (at === from && from < end) {
-    // The read skips trimmed seals without an error, and yields nothing unless a block follows them.
-    at = Math.max(at, await source.heightOf('start', { signal }))
+    at = await source.skipTrimmedSeals(from, signal)
   }
 
   const more = await source.countBetween(at, end, { signal })

@@ -22,6 +22,7 @@ import {
 import { inParallel, throwFirstFailure } from '../../../base/in-parallel.js'
 import { retry } from '../../../base/retry.js'
 import { ownNameOf, wholeNameOf, wholePipelineName } from '../../../chain/index.js'
+import { positionAfter } from '../../../client/read/resumed-read.js'
 import { isRetryable } from '../../../client/routing/attempts.js'
 import { addCopier } from './add-copier.js'
 import { heightBehind } from './checkpoint.js'
@@ -349,7 +350,7 @@ class Run {
             await unlessAborted(written, signal)
           }
         }
-        this.#reached = batch.to
+        this.#reached = positionAfter(batch, this.#reached)
         this.#flush()
       }
       await this.#drained(signal)

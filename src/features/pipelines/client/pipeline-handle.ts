@@ -31,7 +31,10 @@ export interface PipelineReport {
   readonly upTo: Height
   /** the height at which the source ends; undefined if the source isn't a stream of this cluster */
   readonly end?: Height
-  /** number of the source's records from `upTo` to `end`, without trimmed ones */
+  /**
+   * The number of the source's records from `upTo` on. It is 0 if the pipeline has handled them all. Otherwise it may
+   * also count the seals among them, and records that were trimmed or compacted before the pipeline had read them.
+   */
   readonly lag?: number
   /** false if the pipeline was stopped, or has written no checkpoint for so long that another instance may take over */
   readonly isRunning: boolean
@@ -226,18 +229,14 @@ export class PartHandle {
     const { clock } = this.#target.context.options
     const { checkpoint, notedAt } = await this.#last(signal)
     const { source, upTo, peer, runs, openErasures, released } = checkpoint
-    const behind = await this.#source(checkpoint, signal).then(async stream => {
-      const { end } = await stream.tail({ signal })
-      const start = upTo < end ? await stream.heightOf('start', { signal }) : upTo
-      return { end, lag: await stream.countBetween(Math.max(upTo, start), end, { signal }) }
-    }).catch(
-      (err: unknown) => {
+    const behind = await this.#source(checkpoint, signal)
+      .then(async stream => await lagBehind(stream, upTo, signal))
+      .catch((err: unknown) => {
         if (err instanceof CatenaryError) {
           return undefined
         }
         throw err
-      }
-    )
+      })
     const isRunning = !released && clock.nowMicros() - notedAt < SILENT_MS * 1000
 
     return {
@@ -324,4 +323,17 @@ export class PartHandle {
 
     return { checkpoint: decodePipelineCheckpoint(data), notedAt: timestamp }
   }
+}
+
+/** Returns the source's end, and the lag of a pipeline that has handled all records below `upTo`. */
+async function lagBehind (
+  source: Partition,
+  upTo: Height,
+  signal: AbortSignal | undefined
+): Promise<{ end: Height, lag: number }> {
+  const { end, height: last } = await source.tail({ signal })
+  const recordsEnd = last == null ? await source.heightOf('start', { signal }) : last + 1
+  const from = upTo < recordsEnd ? await source.skipTrimmedSeals(upTo, signal) : upTo
+
+  return { end, lag: await source.countBetween(from, recordsEnd, { signal }) }
 }

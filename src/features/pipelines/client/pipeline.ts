@@ -16,6 +16,7 @@ import { retry } from '../../../base/retry.js'
 import { AUTHOR_TABLE } from '../../../client/authors/author-options.js'
 import { mustSign } from '../../../client/authors/signing.js'
 import type { Height } from '../../../chain/index.js'
+import type { Partition } from '../../../client/partition.js'
 import type { Partitions } from '../../../client/partitions/partitions.js'
 import type { ExactPosition, Place, Position } from '../../../client/partitions/position.js'
 import type { MapRecord } from './copied-data.js'
@@ -246,7 +247,7 @@ export class Pipeline {
       // Another process may be running that partition, so its progress is read from its checkpoints.
       for (let fence: Height | undefined;; await pause(this.#source.context.options.clock, FENCE_LOOK_MS, signal)) {
         fence ??= await fenceOf(stream, count, signal).catch(rethrowUnlessRetryable)
-        if (fence === 0 || (fence != null && await doneUpTo(part, signal) >= fence)) {
+        if (fence === 0 || (fence != null && await hasPassed(part, stream, fence, signal))) {
           return
         }
       }
@@ -268,12 +269,18 @@ function startOfPartition (from: Place, index: number): From {
   return isToken && index > 0 ? 'start' : from
 }
 
-async function doneUpTo (part: PartHandle, signal: AbortSignal): Promise<Height> {
-  const report = await part.info({ signal }).catch((err: unknown) =>
-    err instanceof StreamNotFoundError ? undefined : rethrowUnlessRetryable(err)
-  )
+/** Returns true if a partition's last checkpoint shows that all of its records below `fence` are done. */
+async function hasPassed (part: PartHandle, source: Partition, fence: Height, signal: AbortSignal): Promise<boolean> {
+  try {
+    const { upTo } = await part.info({ signal })
 
-  return report?.upTo ?? 0
+    return upTo >= fence || await source.skipTrimmedSeals(upTo, signal) >= fence
+  } catch (err) {
+    if (err instanceof StreamNotFoundError || isRetryable(err)) {
+      return false
+    }
+    throw err
+  }
 }
 
 function rethrowUnlessRetryable (err: unknown): undefined {

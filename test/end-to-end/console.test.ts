@@ -77,7 +77,7 @@ describe('the console', () => {
     browser = path == null ? undefined : await ConsoleWindow.start(path)
   })
 
-  // Chromium warns if a page is left while it connects to a node, and the next test must not get that warning.
+  // A page keeps reporting lost connections after its test has ended, and the next test must not get these messages.
   afterEach(async () => {
     browser = await browser?.replace()
   })

@@ -19,13 +19,23 @@ export function findChromium (): string | undefined {
   )
 }
 
+/**
+ * The end of Chromium's warning if a page cancels a connection that it is still opening. That is no fault: a client
+ * cancels its remaining calls once a majority has answered.
+ */
+const CANCELED_DIAL = 'WebSocket is closed before the connection is established.'
+
 /** A browser with one window. */
 export class ConsoleWindow {
   /** What pages have written to their console, and their uncaught errors. */
   readonly messages: string[] = []
 
   private constructor (readonly browser: Browser, readonly page: Page, readonly devTools: CDPSession) {
-    page.on('console', message => this.messages.push(message.text()))
+    page.on('console', message => {
+      if (!message.text().endsWith(CANCELED_DIAL)) {
+        this.messages.push(message.text())
+      }
+    })
     page.on('pageerror', err => this.messages.push(err.message))
   }
 

@@ -91,6 +91,21 @@ describe('a position before a seal', () => {
       expect(await lag()).to.equal(1)
     })
 
+    it("a lag for the records of a partition that it hasn't begun, unless it reads a single partition", async () => {
+      await start()
+      await source.partitions[0]!.pipe(target, { name: 'single', signal: cluster.time.clock.timeout(RUN_MS) })
+      await source.alter({ partitions: 2 })
+      await source.append({ value: 'new' }, { partition: 1 })
+      const whole = await target.pipeline('copy').info()
+      const single = await target.pipeline('single').info()
+
+      expect(whole).to.include({ upTo: 1, lag: 1 })
+      expect(whole.partitions.map(({ lag, runs }) => [lag, runs])).to.deep.equal([[0, 1], [1, 0]])
+      expect(single.partitions.map(({ lag, runs }) => [lag, runs])).to.deep.equal([[0, 1]])
+      await pipe()
+      expect(await lag()).to.equal(0)
+    })
+
     it('a lag if records were trimmed before it had read them', async () => {
       await start()
       await source.append({ value: 'missed' })

@@ -273,6 +273,7 @@ describe('a pipeline that is stopped, or can not write', () => {
         ...me,
         run: '11'.repeat(16),
         source: someId(1),
+        readsOnePartition: false,
         target: someId(2),
         isOvertaken: async () => false,
         start: async () => ({ begun: 0, targets: [] })

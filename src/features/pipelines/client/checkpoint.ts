@@ -21,6 +21,8 @@ export interface PipelineCheckpoint extends PipelinePlace, ForwardedErasures {
   readonly run: string
   readonly peer: string
   readonly source: StreamId
+  /** true if the source was selected as a single partition, and not as a whole stream @default false */
+  readonly readsOnePartition?: boolean | undefined
   readonly target: StreamId
   /** the height in the source at which the pipeline began */
   readonly begun: Height

@@ -45,6 +45,8 @@ export interface PartitionPipelineOptions extends AuthorOptions {
   /** the name of the part of the pipeline that reads this partition of the source */
   readonly name: string
   readonly source: Partition
+  /** true if the pipeline reads no other partition of the source's stream, even if that has or gets further ones */
+  readonly readsOnePartition: boolean
   /** the partitions of the target */
   readonly targets: readonly Partition[]
   /**
@@ -119,7 +121,7 @@ export class PartitionPipeline {
 
   /** Runs until the source has ended, or the signal aborts. @param closing - aborts when nothing more may be written */
   async run (signal: AbortSignal, closing: AbortSignal): Promise<void> {
-    const { name, source, firstTarget: target, from, isAdded, targetEnds } = this.#options
+    const { name, source, readsOnePartition, firstTarget: target, from, isAdded, targetEnds } = this.#options
     const { connector: { signer, verify }, streams } = target.context
     // The height for `from` is looked up only once. If the pipeline's checkpoints are deleted while this instance runs,
     // the instance begins a new pipeline, which must begin at the same height.
@@ -138,6 +140,7 @@ export class PartitionPipeline {
       signer,
       verify,
       source: source.id,
+      readsOnePartition,
       target: target.id,
       isOvertaken: async (place: PipelinePlace) => await this.#isOvertaken(place, signal),
       start: async () => ({ begun: await begin(), targets: (await targetEnds()).map(end => ({ last: 0, end })) })

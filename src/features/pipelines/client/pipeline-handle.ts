@@ -1,6 +1,13 @@
 import { CatenaryError, StreamNotFoundError } from '../../../base/errors.js'
 import { abortSignal, callback, objectWith, Options, text } from '../../../base/options.js'
-import { idToHash, pipelineStreamName, wholePipelineName } from '../../../chain/index.js'
+import {
+  idToHash,
+  partitionCountOf,
+  partitionName,
+  pipelineStreamName,
+  wholeNameOf,
+  wholePipelineName
+} from '../../../chain/index.js'
 import { CALL_OPTIONS } from '../../../client/options.js'
 import { SILENT_MS } from './pipeline-lock.js'
 import { checkLineage } from './lineage.js'
@@ -64,9 +71,14 @@ export interface PipelineReport {
 export interface PipelineInfo extends Omit<PipelineReport, 'upTo' | 'end'> {
   /** position in the source below which all records are done */
   readonly upTo: ExactPosition
-  /** one report for each partition of the source on which the pipeline has begun */
+  /**
+   * One report for each partition of the source. A partition on which the pipeline hasn't begun has 0 `runs`, and all
+   * of its records are lag. If the source can't be read, such partitions are left out, and `lag` is undefined.
+   */
   readonly partitions: ReadonlyArray<PipelineReport & { readonly partition: number }>
 }
+
+type PartReport = PipelineInfo['partitions'][number]
 
 export interface VerifyPipelineOptions<V = unknown, Data = RecordInput> {
   /** the stream that the pipeline reads. It is only needed if that stream is in another cluster, or typed */
@@ -107,21 +119,24 @@ export class PipelineHandle<Data = RecordInput> {
    */
   async info (options?: CallOptions): Promise<PipelineInfo> {
     const { signal } = CALL_OPTIONS.info.of(options)
-    const partitions = await this.#each(signal, async (part, partition) => ({
-      ...await part.info({ signal }),
-      name: this.name,
-      partition
+    const parts = await this.#each(signal, async (part, partition) => ({
+      part,
+      report: { ...await part.info({ signal }), name: this.name, partition }
     }))
+    const begun = parts.map(({ report }) => report)
     const heights: Height[] = []
-    for (const { partition, upTo } of partitions) {
+    for (const { partition, upTo } of begun) {
       heights[partition] = upTo
     }
-    const { end: _, lag, partition: __, ...first } = partitions[0]!
+    const { end: _, lag, partition: __, ...first } = begun[0]!
+    const others = lag == null ? undefined : await parts[0]!.part.notBegun(begun, signal).catch(unknownSource)
+    const partitions = [...begun, ...others ?? []].sort((a, b) => a.partition - b.partition)
+    const isLagKnown = others != null && begun.every(({ lag }) => lag != null)
 
     return {
       ...first,
       upTo: heights.length === 1 ? first.upTo : formatHeights(heights),
-      ...lag == null ? {} : { lag: partitions.reduce((sum, { lag = 0 }) => sum + lag, 0) },
+      ...isLagKnown ? { lag: partitions.reduce((sum, { lag = 0 }) => sum + lag, 0) } : {},
       isRunning: partitions.some(({ isRunning }) => isRunning),
       openErasures: partitions.reduce((sum, { openErasures }) => sum + openErasures, 0),
       partitions
@@ -231,12 +246,7 @@ export class PartHandle {
     const { source, upTo, peer, runs, openErasures, released } = checkpoint
     const behind = await this.#source(checkpoint, signal)
       .then(async stream => await lagBehind(stream, upTo, signal))
-      .catch((err: unknown) => {
-        if (err instanceof CatenaryError) {
-          return undefined
-        }
-        throw err
-      })
+      .catch(unknownSource)
     const isRunning = !released && clock.nowMicros() - notedAt < SILENT_MS * 1000
 
     return {
@@ -251,6 +261,28 @@ export class PartHandle {
       openErasures,
       notedAt
     }
+  }
+
+  /** Returns a report for each partition of the source's stream that the pipeline has to read, and hasn't begun. */
+  async notBegun (begun: readonly PartReport[], signal: AbortSignal | undefined): Promise<PartReport[]> {
+    const { checkpoint } = await this.#last(signal)
+    if (checkpoint.readsOnePartition === true || checkpoint.run === DEAD_LETTERS_RUN) {
+      return []
+    }
+    const source = await this.#source(checkpoint, signal)
+    await source.refresh(signal)
+    const known = new Set(begun.map(({ partition }) => partition))
+    const reports: PartReport[] = []
+    for (let partition = 0; partition < partitionCountOf(source.settings); partition++) {
+      if (!known.has(partition)) {
+        const name = partitionName(wholeNameOf(source.settings), partition)
+        const other = await source.context.streams.openPartition(name, { signal })
+        const state = { upTo: 0, isRunning: false, runs: 0, openErasures: 0 }
+        reports.push({ ...begun[0]!, ...state, ...await lagBehind(other, 0, signal), source: other.id, partition })
+      }
+    }
+
+    return reports
   }
 
   async verify ({ source: given, map, authors, signal }: VerifyPipelineOptions): Promise<LineageReport> {
@@ -336,4 +368,13 @@ async function lagBehind (
   const from = upTo < recordsEnd ? await source.skipTrimmedSeals(upTo, signal) : upTo
 
   return { end, lag: await source.countBetween(from, recordsEnd, { signal }) }
+}
+
+/** Ignores the error for a source that can't be read, such as one in another cluster. Its lag is then unknown. */
+function unknownSource (err: unknown): undefined {
+  if (!(err instanceof CatenaryError)) {
+    throw err
+  }
+
+  return undefined
 }

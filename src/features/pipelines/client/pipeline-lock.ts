@@ -23,6 +23,7 @@ export interface Instance {
   readonly signer: Signer
   readonly verify: VerifySignature
   readonly source: StreamId
+  readonly readsOnePartition: boolean
   readonly target: StreamId
   /**
    * Returns true if the target has had a recovery since a checkpoint. The recovery may have cut off blocks that the
@@ -64,7 +65,7 @@ export class PipelineLock {
    */
   static async take (
     log: Partition,
-    { run, signer, verify, source, target, isOvertaken, start }: Instance,
+    { run, signer, verify, source, readsOnePartition, target, isOvertaken, start }: Instance,
     isStart: boolean,
     signal: AbortSignal
   ): Promise<PipelineLock> {
@@ -92,6 +93,7 @@ export class PipelineLock {
           run,
           peer,
           source,
+          readsOnePartition,
           target,
           runs: place.runs + 1,
           released: false,

@@ -201,6 +201,7 @@ export class Pipeline {
     await new PartitionPipeline({
       name: pairName(name, index),
       source,
+      readsOnePartition: this.#source.isFixed,
       targets,
       firstTarget: first,
       sign: this.#sign,

@@ -79,7 +79,7 @@ describe('a position before a seal', () => {
         await start(name === 'a compaction' ? { compact: {} } : {})
         await change()
 
-        expect(await lag()).to.equal(0)
+        expect(await target.pipeline('copy').info()).to.include({ upTo: 1, lag: 0 })
       })
     }
 

@@ -1,13 +1,14 @@
 /**
  * Writes the frozen files of a release, which `test/releases/` opens in every later build: the data directories of
  * three nodes with every shape of stream, a node with cells, a backup, an archive, proofs and a published log. It needs
- * Linux and GNU tar. Only a published release is frozen, so it replaces the files of versions that have no tag.
+ * Linux and GNU tar. It refuses a version that already has a folder.
  *
- *   npm run freeze -- 0.5.0
+ *   npm run freeze -- 0.6.0
  */
 import '../../test/chai.js'
 import { execFileSync } from 'node:child_process'
-import { cp, mkdir, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises'
+import { existsSync } from 'node:fs'
+import { appendFile, cp, mkdir, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises'
 import { homedir, hostname, tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { brotliCompressSync, constants } from 'node:zlib'
@@ -31,6 +32,7 @@ import {
   ERASURES_FILE,
   OF_CLUSTER
 } from '../../test/releases/contents.js'
+import { CHECKSUMS_FILE, checksumsOf } from '../../test/releases/checksums.js'
 import { adminAt, createJobs, FEATURES } from '../../test/releases/features.js'
 import { INTERFACES } from '../../test/releases/interfaces.js'
 import {
@@ -59,13 +61,15 @@ const LEFT_OUT = /^LOG(\.old)?$/
 
 const { version } = scriptArguments(
   'Writes test/fixtures/releases/VERSION/',
-  cli => cli.positional('version', { demandOption: true, describe: 'the version of the release, such as 0.5.0' })
+  cli => cli.positional('version', { demandOption: true, describe: 'the version of the release, such as 1.2.0' })
 )
 const target = join(RELEASES, version)
-const tags = execFileSync('git', ['tag', '--list', 'v*'], { encoding: 'utf8' }).split('\n')
-const isPublished = (release: string): boolean => tags.includes(`v${release}`)
-if (!/^\d+\.\d+\.\d+$/.test(version) || isPublished(version)) {
-  console.error(`Can't freeze ${version}: it must be a version such as 1.2.0 that has no tag yet`)
+if (!/^\d+\.\d+\.\d+$/.test(version)) {
+  console.error(`Can't freeze ${version}: it must be a version such as 1.2.0`)
+  process.exit(2)
+}
+if (existsSync(target)) {
+  console.error(`Can't freeze ${version}: it is frozen already, and its files never change. Freeze a new version`)
   process.exit(2)
 }
 
@@ -77,19 +81,11 @@ try {
   await createCells(join(home, CELLS_FOLDER))
   await writeFile(join(release, TAR_FILE), await packed(home))
   expectModels(await describeFiles(release), models)
-  await removeUnpublished()
   await cp(release, target, { recursive: true })
+  await appendFile(CHECKSUMS_FILE, checksumsOf(version))
   console.log(`Wrote ${target}. Run dist/test/releases/releases.test.js, and commit it`)
 } finally {
   await rm(scratch, { recursive: true })
-}
-
-async function removeUnpublished (): Promise<void> {
-  for (const name of await readdir(RELEASES)) {
-    if (/^\d/.test(name) && !isPublished(name)) {
-      await rm(join(RELEASES, name), { recursive: true })
-    }
-  }
 }
 
 async function createFiles (home: string): Promise<ReadonlyMap<string, Model>> {

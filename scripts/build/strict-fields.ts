@@ -1,7 +1,6 @@
 /**
  * Compares the messages that nodes decode strictly or store with those of the last release. An older node rejects what
- * it doesn't know, so a newer one may only accept that from a new level on. The release script records the baseline,
- * so there is none before the first release:
+ * it doesn't know, so a newer one may only accept that from a new level on. Each release records the next baseline:
  *
  *   npm run strict-fields
  */
@@ -51,10 +50,9 @@ export function strictFields (): StrictFields {
 /** Returns a sentence for each difference on which a node of the release and one of this build could disagree. */
 export function unsafeChanges (released: StrictFields, { level, fields }: StrictFields): string[] {
   const messages = new Set(Object.keys(released.fields).map(name => name.split('.')[0]))
-  const isLeveled = (definition: string): boolean => {
-    const own = Number(definition.split(' ').at(-1))
-    return own > released.level && own <= level
-  }
+  // A release adds at most one level, which needn't have the next number.
+  const next = Math.max(level, released.level + 1)
+  const isLeveled = (definition: string): boolean => level === next && definition.endsWith(`level ${next}`)
 
   return [
     ...Object.entries(released.fields).filter(([name, before]) => !name.endsWith('.') && fields[name] !== before)
@@ -62,7 +60,7 @@ export function unsafeChanges (released: StrictFields, { level, fields }: Strict
     // a new message is only reached through a new field
     ...Object.entries(fields)
       .filter(([name, now]) => !(name in released.fields) && messages.has(name.split('.')[0]) && !isLeveled(now))
-      .map(([name]) => `${name} is new, so it needs the level ${released.level + 1}, and LEVEL_MAX must include that`)
+      .map(([name]) => `${name} is new, so it needs the level ${next}, and LEVEL_MAX must include that`)
   ]
 }
 

@@ -1,4 +1,4 @@
-import { existsSync, readFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { expect } from 'chai'
 import { BASELINE_FILE, strictFields, unsafeChanges } from '../../scripts/build/strict-fields.js'
 import { LEVEL_MIN } from '../../src/base/level.js'
@@ -6,13 +6,9 @@ import type { StrictFields } from '../../scripts/build/strict-fields.js'
 
 describe('the strict messages', () => {
   it('differ from those of the last release only by fields of a new level', () => {
-    const current = strictFields()
-    // Only a published release is frozen. The release script writes the baseline in the commit that it tags.
-    const released = existsSync(BASELINE_FILE)
-      ? JSON.parse(readFileSync(BASELINE_FILE, 'utf8')) as StrictFields
-      : current
+    const released = JSON.parse(readFileSync(BASELINE_FILE, 'utf8')) as StrictFields
 
-    expect(unsafeChanges(released, current)).to.deep.equal([])
+    expect(unsafeChanges(released, strictFields())).to.deep.equal([])
     expect(LEVEL_MIN, 'this build must be able to replace that release').to.be.at.most(released.level)
   })
 
@@ -34,16 +30,18 @@ describe('the strict messages', () => {
     const fields = {
       'A.changed': '1 uint32, level 1',
       'A.plain': '3 bool, level 1',
-      'A.leveled': '4 B, level 2',
-      'A.beyond': '5 bool, level 3',
+      'A.leveled': '4 B, level 4',
+      'A.beyond': '5 bool, level 5',
+      'A.between': '6 bool, level 2',
       'B.inner': '1 bool, level 1'
     }
 
-    expect(unsafeChanges(before, { level: 2, fields }).map(text => text.split(' ')[0])).to.deep.equal([
+    expect(unsafeChanges(before, { level: 4, fields }).map(text => text.split(' ')[0])).to.deep.equal([
       'A.changed',
       'A.removed',
       'A.plain',
-      'A.beyond'
+      'A.beyond',
+      'A.between'
     ])
   })
 })

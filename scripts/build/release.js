@@ -1,38 +1,44 @@
 // Makes a release of this checkout, all of it but publishing: checks that the addon can be built for all machines and
 // that no bundled package has a security advisory, runs the tests and the upgrades from the last release and to a next
 // one, gives the changelog's unreleased part its version, and the same to what installs the package or its image;
-// records the strict fields, commits, tags, and packs. Prints the remaining steps. If anything fails before the commit,
-// the files are as they were.
+// records the strict fields, commits, tags, and packs. A second commit adds the first one to the table of releases.
+// Prints the remaining steps. If anything fails before the first commit, the files are as they were.
 //
 //   npm run release -- 0.2.0
 import { isUtf8 } from 'node:buffer'
 import { execFileSync } from 'node:child_process'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
+import { pathToFileURL } from 'node:url'
 import { bundledAdvisories } from './bundled.js'
 import { packedIn } from './packed.js'
 import { missingPrebuilds } from './prebuilds.js'
 
 const CHANGELOG = 'CHANGELOG.md'
 const FILES = [CHANGELOG, 'package.json', 'package-lock.json', 'test/fixtures']
+const TABLE = 'scripts/checks/released-build.ts'
 const UNRELEASED = '## [Unreleased]\n'
 /** what may name the version that is installed, as `catenary-1.2.3.tgz`, `catenary:1.2.3` or `version: 1.2.3` */
 const INSTALLING = ['README.md', 'docs', 'deploy']
 
 const [version] = process.argv.slice(2)
 try {
-  release(version)
+  await release(version)
 } catch (err) {
   console.error(`not released: ${err.message}`)
   process.exitCode = 1
 }
 
-function release (version) {
+async function release (version) {
   const tag = `v${version}`
   if (!/^\d+\.\d+\.\d+(-[\w.-]+)?$/.test(version ?? '')) {
     throw new Error(`a version is like 1.2.3, not ${version ?? 'left out'}`)
   }
   if (run('git', 'status', '--porcelain') !== '') {
     throw new Error('there are changes that are not committed')
+  }
+  const { RELEASES } = await import(pathToFileURL(TABLE).href)
+  if (Object.hasOwn(RELEASES, version)) {
+    throw new Error(`${version} is released already, as commit ${RELEASES[version]}`)
   }
   if (run('git', 'tag', '--list', tag) !== '') {
     throw new Error(`there is a ${tag} already`)
@@ -57,10 +63,6 @@ function release (version) {
   show('npm', 'run', 'test:faults')
   show('npm', 'run', 'test:long')
   show('npm', 'run', 'check', '--', 'upgrade')
-  const [last] = run('git', 'tag', '--list', 'v*', '--merged', 'HEAD', '--sort=-creatordate').split('\n')
-  if (last !== '') {
-    show('npm', 'run', 'check', '--', 'upgrade', last)
-  }
 
   try {
     writeFileSync(CHANGELOG, changes)
@@ -72,8 +74,6 @@ function release (version) {
     run('git', 'add', ...FILES, ...installing)
     run('git', 'commit', '--message', `chore: release ${version}`)
   } catch (err) {
-    // The first release creates the baseline of the strict fields. Git only removes that file again if it is staged.
-    run('git', 'add', ...FILES)
     run('git', 'restore', '--source=HEAD', '--staged', '--worktree', '--', ...FILES, ...installing)
     throw err
   }
@@ -81,8 +81,16 @@ function release (version) {
 
   const { filename, files } = packedIn(run('npm', 'pack', '--json'))
   const binaries = files.map(({ path }) => path).filter(path => path.endsWith('.node'))
+  addToTable(version, Object.values(RELEASES).at(-1))
   console.log(`${filename} has ${files.length} files, of them compiled: ${binaries.join(', ') || 'none'}`)
   console.log(`to publish it: git push --follow-tags && npm publish ${filename}`)
+}
+
+/** Commits a line for the current commit after that of the last release. A commit can't contain its own hash. */
+function addToTable (version, lastCommit) {
+  const line = `'${version}': '${run('git', 'rev-parse', 'HEAD').trim()}'`
+  writeFileSync(TABLE, readFileSync(TABLE, 'utf8').replace(`'${lastCommit}'`, `$&,\n  ${line}`))
+  run('git', 'commit', '--message', `chore: add ${version} to the table of releases`, '--', TABLE)
 }
 
 /** The changelog with its unreleased part under this version. */

@@ -10,6 +10,9 @@ import type { AddressInfo } from 'node:net'
 
 const SCRIPT = join(import.meta.dirname, '../../../scripts/build/release.js')
 const CHANGELOG = '# Changelog\n\n## [Unreleased]\n\n- A new thing.\n\n## [0.1.0] - 2026-01-01\n\n- The first.\n'
+const TABLE = 'scripts/checks/released-build.ts'
+const tableOf = (...lines: string[]): string => `export const RELEASES: object = {\n  ${lines.join(',\n  ')}\n}\n`
+const FIRST_RELEASE = `'0.1.0': '${'1'.repeat(40)}'`
 
 /** Development dependencies, of which only the first is bundled. */
 const PACKAGES = ['@scope/bundled', 'tool']
@@ -60,6 +63,7 @@ describe('a release', () => {
       JSON.stringify({
         name: 'example',
         version: '0.1.0',
+        type: 'module',
         devDependencies,
         files: ['CHANGELOG.md', 'prebuilds'],
         scripts: { test, lint: test, 'test:faults': test, 'test:long': test, check: 'echo', 'strict-fields': record }
@@ -79,7 +83,9 @@ describe('a release', () => {
     )
     await writeFile(join(folder, 'CHANGELOG.md'), CHANGELOG)
     await mkdir(join(folder, 'test/fixtures'), { recursive: true })
-    await writeFile(join(folder, 'test/fixtures/README.md'), '')
+    await writeFile(join(folder, 'test/fixtures/strict-fields.json'), '')
+    await mkdir(join(folder, 'scripts/checks'), { recursive: true })
+    await writeFile(join(folder, TABLE), tableOf(FIRST_RELEASE))
     await run('git', 'add', '.')
     await run('git', 'commit', '--quiet', '--message', 'all')
   }
@@ -116,12 +122,23 @@ describe('a release', () => {
 
     expect(said).to.include('npm publish example-0.2.0.tgz')
     expect(await readdir(folder)).to.include('example-0.2.0.tgz')
-    expect(await run('git', 'log', '--format=%s%d', '-1')).to.match(/^chore: release 0\.2\.0 \(.*tag: v0\.2\.0/)
+    expect(await run('git', 'log', '--format=%s%d', '-1', 'HEAD~')).to.match(
+      /^chore: release 0\.2\.0 \(.*tag: v0\.2\.0/
+    )
     expect(await run('git', 'show', 'HEAD:test/fixtures/strict-fields.json')).to.equal('{}\n')
     expect(JSON.parse(await run('git', 'show', 'HEAD:package.json'))).to.include({ version: '0.2.0' })
     expect(await readFile(join(folder, 'CHANGELOG.md'), 'utf8')).to.match(
       /## \[Unreleased\]\n\n## \[0\.2\.0\] - \d{4}-\d\d-\d\d\n\n- A new thing\.\n\n## \[0\.1\.0\]/
     )
+  })
+
+  it('is added to the table of releases, and is not made for a version in that table', async () => {
+    await write('exit 0')
+    expect(await refusal('0.1.0')).to.include('0.1.0 is released already, as commit 1111')
+    await run('node', SCRIPT, '0.2.0')
+    const commit = (await run('git', 'rev-parse', 'v0.2.0^{commit}')).trim()
+
+    expect(await run('git', 'show', `HEAD:${TABLE}`)).to.equal(tableOf(FIRST_RELEASE, `'0.2.0': '${commit}'`))
   })
 
   it('is what the chart, the manifests and the documents install from then on', async () => {

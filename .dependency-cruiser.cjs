@@ -14,6 +14,7 @@ const folders = [
   ['base']
 ]
 
+/** A folder of `src/former/` has the rules of the layer or the feature with its name. */
 const layers = folders.flatMap((tier, index) => tier.map(folder => {
   const below = folders.slice(index + 1).flat()
 
@@ -21,8 +22,8 @@ const layers = folders.flatMap((tier, index) => tier.map(folder => {
     name: `layer-${folder}`,
     comment: `${folder} may import ${below.join(', ') || 'no other folder'}`,
     severity: 'error',
-    from: { path: `^src/${folder}/` },
-    to: { path: '^src/', pathNot: `^src/(${[folder, ...below].join('|')})/` }
+    from: { path: `^src/(?:former/)?${folder}/` },
+    to: { path: '^src/', pathNot: `^src/(former/)?(${[folder, ...below].join('|')})/` }
   }
 }))
 
@@ -66,6 +67,13 @@ module.exports = {
     ...layers,
     ...features,
     {
+      name: 'former-backup',
+      comment: 'the migration may import the core, backup and pipelines',
+      severity: 'error',
+      from: { path: '^src/former/backup/' },
+      to: { path: '^src/(features|api|cli|console-page)/', pathNot: '^src/features/(backup|pipelines)/' }
+    },
+    {
       name: 'feature-listed',
       comment: 'a new feature needs a line in FEATURES, which says what it may import',
       severity: 'error',
@@ -77,7 +85,7 @@ module.exports = {
       comment: "a feature's rules use nothing but base, chain and other rules",
       severity: 'error',
       from: { path: '^src/features/[^/]+/rules/' },
-      to: { path: '^src/', pathNot: '^src/(base|chain|features/[^/]+/rules)/' }
+      to: { path: '^src/', pathNot: '^src/(base|chain|former/chain|features/[^/]+/rules)/' }
     },
     {
       name: 'feature-client-alone',
@@ -166,7 +174,7 @@ module.exports = {
         'replication, chain and the rules of features run everywhere: a browser build replaces the three exceptions',
       severity: 'error',
       from: {
-        path: '^src/(replication|chain|features/[^/]+/rules)/',
+        path: '^src/(replication|chain|former/chain|features/[^/]+/rules)/',
         pathNot: '^src/chain/platform/(sha256|ed25519|native)\\.ts$'
       },
       to: { dependencyTypes: ['core'] }

@@ -10,6 +10,7 @@ import re
 import sys
 from base64 import b64decode
 from datetime import datetime, timedelta, timezone
+from functools import reduce
 
 from verify import SETTINGS, InvalidProof, _Chain, _check, _check_stream, _has_majority, _has_signed
 from verify import _id, _id_text, _Message, _recovery_ids, _sha
@@ -28,6 +29,10 @@ SETTINGS_NAME = 1
 PEER, PLACES, GROUPS, STREAM, DIGEST, MEMBERS, TIME = 2, 6, 7, 8, 9, 10, 11
 NAME, REFERENCE, ERASED_PARTITIONS = 12, 13, 14
 KIND, PLACE_NAME, STATE, DETAIL, UNTIL, IS_OWN = 1, 2, 3, 4, 5, 6
+# A file of Catenary 0.4.0 lists its statements in this field, and these have other fields: see former.proto.
+FORMER_LIST, LEFT, REMOVED = "destroyedBy", 6, 7
+DESTROYED = "the nodes have destroyed the data. A statement of 0.4.0 doesn't cover backups or other streams"
+NOT_WIPED = "no operator has confirmed that its disk is wiped"
 
 
 def verify(text, stream_id, recoveries=()):
@@ -38,12 +43,17 @@ def verify(text, stream_id, recoveries=()):
         is_removed = not all(each["genesis"] for each in file["streams"])
         _check(not is_removed, "its stream is removed, so nothing ties the signers to the stream's id")
         chains = [_Chain(each, accepted) for each in file["streams"]]
-        partitions = [_statements(each, chain, _id(stream_id)) for each, chain in zip(file["streams"], chains)]
+        listed = FORMER_LIST if FORMER_LIST in file["streams"][0] else "statements"
+        partitions = [_statements(each, listed, chain, _id(stream_id)) for each, chain in zip(file["streams"], chains)]
         _check_has_all(partitions)
-        state, lines = _report(partitions)
         # People read the file itself, so it must have nothing but what was verified.
-        streams = [_stream_json(*each) for each in zip(file["streams"], chains, partitions)]
-        verified = dict(type=TYPE, version=1, report=lines, streams=streams)
+        streams = [_stream_json(listed, *each) for each in zip(file["streams"], chains, partitions)]
+        verified = dict(type=TYPE, version=1, streams=streams)
+        if listed == FORMER_LIST:
+            state, lines = _former_report(partitions, [each["name"] for each in streams])
+        else:
+            state, lines = _report(partitions)
+            verified["report"] = lines
         _check(file == verified, "its text does not match what the nodes have signed")
         return state, [*lines, NOT_CHECKED]
     except InvalidProof:
@@ -66,15 +76,14 @@ def _check_has_all(partitions):
     _check(lacking <= 0, f"it lacks {lacking} of the partitions that have such erasures")
 
 
-def _statements(fields, chain, expected):
+def _statements(fields, listed, chain, expected):
     """Returns the statements about one partition, once the stream's id vouches for their signers."""
     _check_stream(chain, fields, expected, chain.recoveries)
     _check("earlierErasures" not in fields, "it is one of an archive's files, and doesn't list the earlier erasures")
-    digest = bytes(32)
-    for each in fields["erasures"]:
-        digest = _sha(digest, json.dumps(_row(each), separators=(",", ":")).encode())
+    rows = [json.dumps(_row(each), separators=(",", ":")).encode() for each in fields["erasures"]]
+    digest = _sha(b"[", b",".join(rows), b"]") if listed == FORMER_LIST else reduce(_sha, rows, bytes(32))
     statements = []
-    for entry in fields["statements"]:
+    for entry in fields[listed]:
         signed = _Message(b64decode(entry["statement"], validate=True))
         statement = _Message(signed.one(1))
         peer = _text(statement, PEER)
@@ -95,18 +104,18 @@ def _row(erasure):
     return [erasure["erasure"], erasure["reference"], erasure["requestedBy"], ms, [[s[0], s[-1] + 1] for s in spans]]
 
 
-def _stream_json(fields, chain, statements):
+def _stream_json(listed, fields, chain, statements):
     """Returns what the file must have for one partition."""
     result = dict(
         name=_text(_Message(chain.first.descriptor.one(SETTINGS)), SETTINGS_NAME),
         stream=_id_text(chain.stream).decode(),
         erasures=[_erasure_json(*_row(each)) for each in fields["erasures"]],
-        statements=[
-            dict(node=_text(each, PEER), statedAt=_time_text(each.one(TIME, 0) // 1000), statement=entry["statement"])
-            for each, entry in zip(statements, fields["statements"])
-        ],
         **_chain_json(fields),
     )
+    result[listed] = [
+        dict(node=_text(each, PEER), statedAt=_time_text(each.one(TIME, 0) // 1000), statement=entry["statement"])
+        for each, entry in zip(statements, fields[listed])
+    ]
     if "link" in fields:
         result["link"] = _chain_json(fields["link"]) | _signatures_json(fields["link"])
     return result
@@ -141,14 +150,34 @@ def _time_text(ms):
 def _report(partitions):
     statements = [each for partition in partitions for each in partition]
     _check(len({each.one(REFERENCE) for each in statements}) == 1, "its statements are about different references")
-    places = _places(statements, _missing(partitions))
+    name = ", ".join(sorted({_text(each, NAME) for each in statements}))
+    groups = sorted({group.decode() for each in statements for group in each.all(GROUPS)})
+    return _lines(name, statements[0].one(REFERENCE), groups, _places(statements, _missing(partitions)))
+
+
+def _former_report(partitions, names):
+    places = {}
+    for name, statements in zip(names, partitions):
+        missing = {peer.decode() for each in statements for peer in each.all(MEMBERS)}
+        missing -= {_text(each, PEER) for each in statements}
+        if not missing and not any(each.all(LEFT) for each in statements):
+            places[name, "done", DESTROYED, None] = set()
+        for each in statements:
+            if each.all(LEFT):
+                detail = f"the data is still in {b', '.join(each.all(LEFT)).decode()}"
+                places.setdefault((name, "waiting", detail, None), set()).add(_text(each, PEER))
+            for peer in each.all(REMOVED):
+                places[f"the former node {peer.decode()}", "action", NOT_WIPED, None] = set()
+        for peer in sorted(missing):
+            places[peer, "waiting", MISSING, None] = set()
+    return _lines(", ".join(sorted(set(names))), None, [], places)
+
+
+def _lines(name, reference, groups, places):
     states = {state for _, state, _, _ in places}
     worst = next((state for state in ("waiting", "action", "kept") if state in states), "done")
     state = "in progress" if worst == "waiting" else STATES[worst]
-    name = ", ".join(sorted({_text(each, NAME) for each in statements}))
-    reference = statements[0].one(REFERENCE)
     title = f"erasures of {name}" if reference is None else f"erasure {reference.decode()} of {name}"
-    groups = sorted({group.decode() for each in statements for group in each.all(GROUPS)})
     readers = f". These groups read {name}: {', '.join(groups)}" if groups else ""
     ordered = sorted(places.items(), key=lambda item: list(STATES).index(item[0][1]))
     lines = [f"{title}: {state}", *(_line(*place, nodes) for place, nodes in ordered), NOT_COVERED + readers]

@@ -7,6 +7,8 @@ import { concat, fromText } from './bytes.js'
 import { decoded } from './seals/decoding.js'
 import { CatalogCommand as PbCatalogCommand, Command as PbCommand } from './pb/catalog.pb.js'
 import { withNeed } from '../base/level.js'
+import { translateCommand } from '../former/chain/former-commands.js'
+import type { FormerCommand, TranslatedCommand } from '../former/chain/former-commands.js'
 import type { KafkaConfigs } from './pb/catalog.pb.js'
 import type { Signer, VerifySignature } from './seals/certificate.js'
 import type { StreamId } from './ids.js'
@@ -40,6 +42,8 @@ export interface CatalogCommand {
   readonly takenAt?: Timestamp
   /** its newest field, if that is above level 1, or unknown */
   readonly need?: LevelNeed
+  /** the original, if `change` is translated from a command of 0.4.0 */
+  readonly former?: FormerCommand
 }
 
 export interface SigningOptions {
@@ -84,17 +88,23 @@ export function stampCommand (data: Uint8Array, takenAt: Timestamp): Uint8Array 
 /**
  * Decodes and verifies a block of the catalog.
  *
+ * @param isFormer - true if 0.4.0 has written the block
  * @throws {InvalidDescriptorError} if it isn't a command, is for another cluster, or isn't signed by its author
  */
 export async function readCommand (
   data: Uint8Array,
   cluster: StreamId,
-  verify: VerifySignature
+  verify: VerifySignature,
+  isFormer = false
 ): Promise<CatalogCommand> {
   checkLength(data)
+  const translated = isFormer ? decoded(() => translatedIn(data)) : undefined
   const [{ streamsNamed, signed, command, ...rest }, need] = withNeed(() => {
     const block = decoded(() => PbCatalogCommand.decode(data))
-    return { ...block, command: block.signed && decoded(() => PbCommand.decode(block.signed!.command)) }
+    return {
+      ...block,
+      ...translated ?? { command: block.signed && decoded(() => PbCommand.decode(block.signed!.command)) }
+    }
   })
   const taken = need == null ? rest : { ...rest, need }
   if (signed == null) {
@@ -114,6 +124,12 @@ export async function readCommand (
   }
 
   return { change, signed: { author: signed.author, nonce, issuedAt }, ...taken }
+}
+
+function translatedIn (data: Uint8Array): TranslatedCommand | undefined {
+  const { signed } = PbCatalogCommand.decode(data)
+
+  return signed && translateCommand(signed.command)
 }
 
 /** Returns what a cell signs to belong to a node. Without that signature, a node could claim any key as its cell. */

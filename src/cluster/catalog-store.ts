@@ -7,6 +7,8 @@ import { FollowedBlocks } from '../chain/pb/catalog.pb.js'
 import { InvalidDescriptorError, StorageError } from '../base/errors.js'
 import { applyBlock, applySeal, decodeState, encodeState, foundCatalog, partOf } from './state/catalog-state.js'
 import { erasures } from './state/erasures.js'
+import { isFormerCatalog } from '../former/cluster/former-catalog.js'
+import type { CatenaryError } from '../base/errors.js'
 import type { CatalogCommand, Frame, Height, StreamId, Timestamp, VerifySignature } from '../chain/index.js'
 import type { Storage } from '../storage/segment-store.js'
 import type { ErasedHeights } from './state/erased-heights.js'
@@ -179,6 +181,8 @@ export interface ReplayObserver {
   readonly until?: Height
   /** is called with each valid command after the command was applied */
   applied?(command: CatalogCommand): void
+  /** is called for each block that has no effect, with its command if that can be decoded */
+  voided?(height: Height, reason: CatenaryError, command?: CatalogCommand): void
 }
 
 /** Applies the blocks of a verified frame of the catalog that the state doesn't include yet. */
@@ -188,27 +192,35 @@ export async function applyFrame (
   verify: VerifySignature,
   observer?: ReplayObserver
 ): Promise<void> {
-  applySeal(state, frame)
+  const until = observer?.until ?? Infinity
+  if (frame.height < until) {
+    applySeal(state, frame)
+  }
   for (const cursor = frame.cursor(); frame.kind === BlockKind.data && cursor.next();) {
     const { height, data } = cursor
-    if (height >= state.end && height < (observer?.until ?? Infinity)) {
+    if (height >= state.end && height < until) {
       const read = await commandOf(Uint8Array.from(data), state, verify)
       const command = read instanceof InvalidDescriptorError ? undefined : read
-      if (applyBlock(state, { height, timestamp: frame.timestamp, command }) == null && command != null) {
-        observer?.applied?.(command)
+      const wrong = applyBlock(state, { height, timestamp: frame.timestamp, command })
+      if (read instanceof InvalidDescriptorError) {
+        observer?.voided?.(height, read)
+      } else if (wrong == null) {
+        observer?.applied?.(read)
+      } else {
+        observer?.voided?.(height, wrong, read)
       }
     }
   }
 }
 
-/** Decodes a block's command, or returns the reason why it is invalid. */
+/** Decodes a block's command, or returns the reason why it is invalid. @param state - the state before the block */
 export async function commandOf (
   data: Uint8Array,
-  { cluster }: CatalogState,
+  state: CatalogState,
   verify: VerifySignature
 ): Promise<CatalogCommand | InvalidDescriptorError> {
   try {
-    return await readCommand(data, cluster, verify)
+    return await readCommand(data, state.cluster, verify, isFormerCatalog(state))
   } catch (err) {
     if (err instanceof InvalidDescriptorError) {
       return err

@@ -2,7 +2,6 @@
 import { mkdir, readdir, readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { toString as bytesToString } from 'uint8arrays/to-string'
-import { earlierFormat } from '../base/earlier-format.js'
 import { StorageError, WrongDirectoryError } from '../base/errors.js'
 import { descriptorLimit } from '../base/files/descriptor-limit.js'
 import { writeInstead } from '../base/files/fresh-file.js'
@@ -151,7 +150,15 @@ async function checkFormat (folder: string): Promise<void> {
   const file = join(folder, STATE_FOLDER, FORMAT_FILE)
   const format = await readFile(file, 'utf8').catch(orIfMissing(undefined))
   if (format == null) {
-    throw new StorageError(earlierFormat(folder, 'data directory'))
+    throw new StorageError(
+      [
+        `${folder} was written by Catenary 0.4.0, whose data is migrated through a backup. Nothing was changed.`,
+        'Start the nodes with 0.4.0, and make a last backup with that version:',
+        '  catenary backup BACKUP',
+        'Then stop them, and create new nodes with this version. This command prints the remaining steps:',
+        '  catenary cluster init NEW-DIRECTORY --restore BACKUP --key operator.key'
+      ].join('\n')
+    )
   }
   if (format !== FORMAT) {
     throw new StorageError(

@@ -62,6 +62,9 @@ const modules: Record<string, readonly string[]> = {
   'src/console-page/b.ts': [],
   'src/cli/d.ts': ['../features/kafka/b.js', '../console-page/b.js !cli-not-page'],
   'src/features/unlisted/a.ts': ['../../chain/b.js !feature-listed'],
+  'src/former/chain/a.ts': ['../../chain/b.js', '../cluster/b.js !layer-chain'],
+  'src/former/cluster/b.ts': ['../../cluster/b.js', '../backup/b.js !layer-cluster'],
+  'src/former/backup/b.ts': ['../../features/kafka/b.js !former-backup'],
   'src/api/b.ts': [],
   'src/node/a.ts': [
     '../features/kafka/b.js !layer-node',

@@ -9,7 +9,7 @@ const ROOT = join(import.meta.dirname, '../../..')
 /** Placeholders, and names that belong to Node.js or Helm. */
 const FOREIGN = ['test/features/NAME/', 'AbortError', '--import', '--no-hooks', '--max-old-space-size', '--ulimit']
 /** the page that lists former names */
-const RENAMES = 'docs/decisions/0115-users-meet-one-word-for-each-thing.md'
+const RENAMES = 'CHANGELOG.md'
 /** The parts of log lines and of the status that the pages for operators tell them to look for. */
 const MESSAGES = [
   'could not compact',
@@ -51,7 +51,6 @@ describe('the names in the documents', () => {
   const pages = tracked('*.md', ':!findings', `:!${RENAMES}`)
   const forUsers = tracked(
     '*README.md',
-    'CHANGELOG.md',
     'docs/guarantees.md',
     'docs/internals/invariants.md',
     'docs/learn',

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
 import { BackupFolder } from '../../src/features/backup/folder/backup-folder.js'
-import { backedUpCatalog } from '../../src/features/backup/sources/backup-source.js'
+import { backedUpCatalog } from '../../src/features/backup/sources/backed-up-catalog.js'
 import { backupFromData } from '../../src/features/backup/from-data.js'
 import { backup, verifyBackup } from '../../src/features/backup/index.js'
 import {

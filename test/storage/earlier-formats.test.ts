@@ -7,10 +7,6 @@ import { verifyBackup } from '../../src/features/backup/index.js'
 import { initFolder, openFileStorage } from '../../src/storage/file-storage.js'
 import { failureOf } from '../cluster/eventually.js'
 
-const REFUSAL =
-  "was written by an earlier version of Catenary, whose format this version can't read. Nothing was changed. To copy the records, create each stream in a new cluster, and read it with that earlier version: OLD-CATENARY read STREAM"
-const APPEND = '--binary | catenary append STREAM --binary --encoded. For a stream of bytes, leave out --encoded'
-
 describe('files of another format', () => {
   let folder: string
 
@@ -33,10 +29,13 @@ describe('files of another format', () => {
     await rm(join(folder, 'state/format'))
     const before = await contents()
 
-    expect(await failureOf(openFileStorage(folder))).to.include({
-      name: 'StorageError',
-      message: `${folder} ${REFUSAL} --peer OLD-NODE ${APPEND}`
-    })
+    const { name, message } = await failureOf(openFileStorage(folder))
+
+    expect(name).to.equal('StorageError')
+    expect(message.split('\n').filter(line => line.startsWith('  '))).to.deep.equal([
+      '  catenary backup BACKUP',
+      '  catenary cluster init NEW-DIRECTORY --restore BACKUP --key operator.key'
+    ])
     expect(await contents()).to.deep.equal(before)
   })
 
@@ -51,10 +50,10 @@ describe('files of another format', () => {
   })
 
   for (const [format, open] of [['archive', openArchive], ['backup', verifyBackup]] as const) {
-    it(`are refused in an earlier ${format}`, async () => {
-      await writeFile(join(folder, 'catenary.json'), JSON.stringify({ format, version: 2, cluster: 'any' }))
+    it(`are refused in any ${format} from before 0.4.0`, async () => {
+      await writeFile(join(folder, 'catenary.json'), JSON.stringify({ format, version: 1, cluster: 'any' }))
 
-      expect((await failureOf(open(folder))).message).to.contain(`${folder} ${REFUSAL} --archive ${folder} ${APPEND}`)
+      expect((await failureOf(open(folder))).message).to.contain(`${folder} was written by a version before 0.4.0`)
     })
   }
 })

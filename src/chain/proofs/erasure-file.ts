@@ -7,16 +7,17 @@ import { InvalidProofError } from '../../base/errors.js'
 import { bytesEqual, fromText, toBase64, toText } from '../bytes.js'
 import { majority } from '../seals/descriptor.js'
 import { reportLines, reportOf } from './erasure-report.js'
-import { digestOfErasures, readErasureStatement } from './erasure-statement.js'
+import { readErasureStatement, STATEMENTS } from './erasure-statement.js'
 import { decodeGenesis } from '../seals/genesis.js'
 import { Fields, jsonOf, linkIn, linkToJson, sealsOf, sealToJson } from './proof-file.js'
 import { confirmStream, verifySeals } from './proof.js'
 import { firstSegment } from '../seals/seal-chain.js'
 import { trusting } from '../seals/certificate.js'
 import { acceptedRecoveries } from '../seals/recovery.js'
+import { FORMER_STATEMENTS } from '../../former/chain/former-statements.js'
 import type { VerifySignature } from '../seals/certificate.js'
 import type { JoinedReport } from './erasure-report.js'
-import type { ErasureStatement, StatedErasure } from './erasure-statement.js'
+import type { ErasureStatement, StatedErasure, StatementForm } from './erasure-statement.js'
 import type { StreamId } from '../ids.js'
 import type { PartitionLink } from './partition-link.js'
 import type { CertifiedSeal } from '../seals/seal-chain.js'
@@ -62,7 +63,7 @@ export interface ProvenErasures {
 
 /** Encodes evidence as a file. It must include each of a stream's partitions that has such erasures. */
 export function encodeErasureFile (streams: readonly ErasureEvidence[]): Uint8Array {
-  return fromText(`${JSON.stringify(fileOf(streams), null, 2)}\n`)
+  return fromText(`${JSON.stringify(fileOf(streams, STATEMENTS), null, 2)}\n`)
 }
 
 /** Returns true if a file with this beginning is meant to be one of `encodeErasureFile`. */
@@ -127,19 +128,21 @@ export async function readErasureFile (bytes: Uint8Array, verify: VerifySignatur
   if (file.integer('version') !== VERSION) {
     throw new InvalidProofError(`version ${file.integer('version')} is not ${VERSION}`)
   }
-  const streams = await Promise.all(file.list('streams').map(async stream => await evidenceOf(stream, verify)))
+  const listed = file.list('streams')
+  const form = listed[0]?.has(FORMER_STATEMENTS.field) === true ? FORMER_STATEMENTS : STATEMENTS
+  const streams = await Promise.all(listed.map(async stream => await evidenceOf(stream, form, verify)))
   if (streams.some(({ statements }) => !hasOneOfEach(statements))) {
     throw new InvalidProofError('it must have statements, and only one of each node')
   }
   // this also rejects a repeated field, of which a person could read the one that a program ignores
-  if (streams.length === 0 || withoutLayout(toText(bytes)) !== JSON.stringify(fileOf(streams))) {
+  if (streams.length === 0 || withoutLayout(toText(bytes)) !== JSON.stringify(fileOf(streams, form))) {
     throw new InvalidProofError('its text does not match what the nodes have signed')
   }
 
   const { reference } = streams[0]!.statements[0]!
   for (const { genesisBytes, earlierDigest, erasures, statements } of streams) {
     const { stream } = identityOf({ genesisBytes, statements })
-    const digest = digestOfErasures(erasures, earlierDigest)
+    const digest = form.digestOf(erasures, earlierDigest)
     const other = statements.find(each =>
       each.stream !== stream || each.reference !== reference || !bytesEqual(each.erasuresDigest, digest)
     )
@@ -195,11 +198,11 @@ function identityOf (
   return { stream, name: descriptor.settings.name }
 }
 
-function fileOf (streams: readonly ErasureEvidence[]): object {
+function fileOf (streams: readonly ErasureEvidence[], form: StatementForm): object {
   return {
     type: TYPE,
     version: VERSION,
-    report: reportLines(reportOf(streams.flatMap(({ statements }) => statements))),
+    report: form.hasReport ? reportLines(reportOf(streams.flatMap(({ statements }) => statements))) : undefined,
     streams: streams.map(({ genesisBytes, seals, link, earlierDigest, erasures, statements }) => {
       const { stream, name } = identityOf({ genesisBytes, statements })
       return {
@@ -213,7 +216,7 @@ function fileOf (streams: readonly ErasureEvidence[]): object {
           requestedAt: timeToText(requestedAt),
           heights: ranges.map(({ from, to }) => to === from + 1 ? `${from}` : `${from}-${to - 1}`).join(', ')
         })),
-        statements: statements.map(({ peerId, time, signed }) => ({
+        [form.field]: statements.map(({ peerId, time, signed }) => ({
           node: peerId,
           statedAt: timeToText(time),
           statement: toBase64(signed)
@@ -226,7 +229,9 @@ function fileOf (streams: readonly ErasureEvidence[]): object {
   }
 }
 
-async function evidenceOf (fields: Fields, verify: VerifySignature): Promise<ErasureEvidence> {
+async function evidenceOf (fields: Fields, form: StatementForm, verify: VerifySignature): Promise<ErasureEvidence> {
+  const decode = (statement: Uint8Array): ErasureStatement => form.decode(statement, fields.text('name'))
+
   return {
     genesisBytes: fields.bytes('genesis'),
     seals: sealsOf(fields, fields.id('stream')),
@@ -243,9 +248,9 @@ async function evidenceOf (fields: Fields, verify: VerifySignature): Promise<Era
       })
     })),
     statements: await Promise.all(
-      fields.list('statements').map(async node => {
+      fields.list(form.field).map(async node => {
         const signed = node.bytes('statement')
-        return { ...await readErasureStatement(signed, {}, verify), signed }
+        return { ...await readErasureStatement(signed, {}, verify, decode), signed }
       })
     )
   }

@@ -39,12 +39,33 @@ const NO_ERASURES: Uint8Array = new Uint8Array(HASH_BYTES)
  */
 export function digestOfErasures (erasures: readonly StatedErasure[], earlier = NO_ERASURES): Uint8Array {
   let digest = earlier
-  for (const { height, reference, by, requestedAt, ranges } of erasures) {
-    const row = [height, reference, by, Math.floor(requestedAt / 1000), ranges.map(({ from, to }) => [from, to])]
-    digest = sha256(concat([digest, fromText(JSON.stringify(row))]))
+  for (const erasure of erasures) {
+    digest = sha256(concat([digest, fromText(JSON.stringify(rowOfErasure(erasure)))]))
   }
 
   return digest
+}
+
+/** Returns the values of an erasure that a statement's digest covers. */
+export function rowOfErasure ({ height, reference, by, requestedAt, ranges }: StatedErasure): unknown[] {
+  return [height, reference, by, Math.floor(requestedAt / 1000), ranges.map(({ from, to }) => [from, to])]
+}
+
+/** What differs between the files of statements of different versions. */
+export interface StatementForm {
+  /** the name of the field that lists a stream's statements */
+  readonly field: string
+  readonly hasReport: boolean
+  readonly digestOf: typeof digestOfErasures
+  /** @param name - the stream's name, which the statement may lack */
+  readonly decode: (statement: Uint8Array, name: string) => ErasureStatement
+}
+
+export const STATEMENTS: StatementForm = {
+  field: 'statements',
+  hasReport: true,
+  digestOf: digestOfErasures,
+  decode: bytes => PbStatement.decode(bytes)
 }
 
 export async function signErasureStatement (
@@ -63,10 +84,11 @@ export async function signErasureStatement (
 export async function readErasureStatement (
   bytes: Uint8Array,
   expected: Partial<Pick<ErasureStatement, 'cluster' | 'peerId' | 'stream' | 'nonce'>>,
-  verify: VerifySignature
+  verify: VerifySignature,
+  decode: (statement: Uint8Array) => ErasureStatement = PbStatement.decode
 ): Promise<ErasureStatement> {
   const { statement, signature } = decoded(() => PbSigned.decode(bytes))
-  const read = decoded(() => PbStatement.decode(statement))
+  const read = decoded(() => decode(statement))
   const { peerId } = read
   if (
     read.cluster !== (expected.cluster ?? read.cluster) || peerId !== (expected.peerId ?? peerId) ||

@@ -19,6 +19,11 @@ import type { ClusterFile, NodeLayout } from '../../node/start/cluster-file.js'
 import type { ClusterInitArguments, RestoreArguments } from '../options/layout.js'
 import type { Output, Terminal } from '../output/terminal.js'
 
+const MIGRATED =
+  'The backup is of 0.4.0, and is only read. After the restore, back up to an empty location. Then delete this backup, and confirm that with catenary backup forget.'
+const ARCHIVE_NOT_MIGRATED =
+  "The cluster had an archive, which the new nodes can't continue. They get its segments from the backup. Give them an empty location as --archive. After the restore, delete the old archive, and run catenary archive forget."
+
 export const command = defineCommand('cluster', 'create a cluster, admit nodes to it, and raise its level', {
   commands: [
     defineCommand('init <directory>', 'create the files of a new cluster, or of one that continues a backup', {
@@ -261,15 +266,18 @@ async function restored (
     import('../../bootstrap/join-secret.js'),
     import('../options/files.js')
   ])
-  const { cluster, recovery, run, moment, newest, former, hadArchive, levels } = await restoreCluster(folder, {
-    ...layout,
-    backup: resolveLocation(cwd, backup),
-    run: given,
-    recoveryKey: key == null ? 'new' : signerOf(await keyOf(key.file, cwd, key.flag)),
-    joinKey: joinSecret == null ? undefined : (await JoinSecret.read(resolve(cwd, joinSecret))).key,
-    trustKeys,
-    signal
-  })
+  const { cluster, recovery, run, moment, newest, former, hadArchive, isMigrated, levels } = await restoreCluster(
+    folder,
+    {
+      ...layout,
+      backup: resolveLocation(cwd, backup),
+      run: given,
+      recoveryKey: key == null ? 'new' : signerOf(await keyOf(key.file, cwd, key.flag)),
+      joinKey: joinSecret == null ? undefined : (await JoinSecret.read(resolve(cwd, joinSecret))).key,
+      trustKeys,
+      signal
+    }
+  )
   const trust = (cluster.trustKeys ?? []).map(peerId => ` --trust-key ${peerId}`).join('')
   const clusterFile = resolve(folder, CLUSTER_FILE)
   const restore = `catenary restore ${backup} --peer ${clusterFile} --key ${key?.file ?? keyFile}${trust}`
@@ -287,7 +295,8 @@ async function restored (
         }. With --run ${newest.run}, you get later records of the other streams, but groups and pipelines may skip work.`
       ],
       `recovery ${describeRecovery(recovery)}`,
-      ...levels.restored > levels.backedUp
+      ...isMigrated ? [MIGRATED] : [],
+      ...levels.restored > levels.backedUp && !isMigrated
         ? [
           `This version runs no nodes at the backup's level ${levels.backedUp}, so the cluster has level ${levels.restored}.`
         ]
@@ -303,7 +312,8 @@ async function restored (
         ]
         : [],
       `When the nodes run, restore the streams: ${restore}`,
-      ...hadArchive
+      ...hadArchive && isMigrated ? [ARCHIVE_NOT_MIGRATED] : [],
+      ...hadArchive && !isMigrated
         ? [
           `The cluster had an archive. ${
             key == null ? 'Unless this is a drill, pass' : 'Pass'
@@ -320,6 +330,7 @@ async function restored (
       recovery: recoveryJson(recovery),
       former,
       hadArchive,
+      isMigrated,
       trustKeys: cluster.trustKeys ?? []
     }
   }

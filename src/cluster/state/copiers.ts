@@ -14,6 +14,7 @@ import { access } from './access.js'
 import { sorted } from './catalog-module.js'
 import { nodeOfPeer } from './cells.js'
 import { members } from './members.js'
+import { checkOperator } from './members-state.js'
 import { returns } from './returns.js'
 import { addSearch } from './searches.js'
 import { withStep } from './steps.js'
@@ -38,7 +39,7 @@ const NAME_LENGTH_MAX = 255
 
 /** A pipeline, a writer of dead letters or a group with transactions, which writes results of one partition. */
 export interface Copier extends CopierAdded {
-  /** the height of its command in the catalog. It has read nothing before */
+  /** the height of its command in the catalog, or 0 for a former one. It has read nothing before */
   readonly height: Height
 }
 
@@ -60,7 +61,7 @@ export const copiers: CatalogModule<Copiers> = {
     /** A repeated command adds the partitions that the target has got meanwhile, and further producers. */
     copierAdded: (part, copier, context) => {
       const { lists } = context.part(access)
-      const wrong = checkIsNode(context)
+      const wrong = copier.isFormer === true ? checkOperator(context) : checkIsNode(context)
       if (wrong != null) {
         return wrong
       }
@@ -87,7 +88,9 @@ export const copiers: CatalogModule<Copiers> = {
       }
 
       return () => {
-        if (known == null || added > 0) {
+        if (copier.isFormer === true) {
+          part.all.set(key, { ...known ?? copier, height: 0 })
+        } else if (known == null || added > 0) {
           part.all.set(key, { ...copier, height: known?.height ?? context.height })
         }
         for (const [stream, { partitionOf = stream }] of lists) {

@@ -19,6 +19,7 @@ import { counted, duration, heights } from '../view/format.js'
 import { batchesOf, markOf, rethrowUnlessUnconfirmed } from './confirmed-or-linked.js'
 import { keyNames } from '../../cluster/state/key-names.js'
 import { decodeRuns } from '../../chain/run-codec.js'
+import { isFormerCatalog } from '../../former/cluster/former-catalog.js'
 import type { CatalogCommand, AnyCatalogChange, Genesis } from '../../chain/index.js'
 import type { Client } from '../../api/client.js'
 import type { NodeConnector } from '../../client/ports.js'
@@ -146,7 +147,7 @@ export class CatalogEvents {
     const mark = catalog.isConfirmed ? 'verified' : 'linked'
     for (const { height, timestamp, data } of batch.records()) {
       // what isn't a valid command has no effect
-      const command = await readCommand(data, cluster, connector.verify).catch(() => undefined)
+      const command = await readCommand(data, cluster, connector.verify, isFormerCatalog(state)).catch(() => undefined)
       // the read for the previous page may have got further in the meantime
       if (height >= state.end && applyBlock(state, { height, timestamp, command }) == null && command != null) {
         const { erasureRequested, erasureCanceled } = command.change

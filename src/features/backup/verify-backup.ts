@@ -5,7 +5,8 @@ import { peer } from '../../client/validators.js'
 import { segmentsOf, verifySegment } from './sources/backed-up-frames.js'
 import { BackupFolder } from './folder/backup-folder.js'
 import { backupSource } from './sources/backup-source.js'
-import { countsOf, holesOf, timelineOf } from './folder/manifest.js'
+import { backedUpCatalog } from './sources/backed-up-catalog.js'
+import { countsOf, FORMER_BACKUP_VERSION, holesOf, timelineOf } from './folder/manifest.js'
 import { generationIn, survivorsOf } from './sources/backed-up-survivors.js'
 import { Runs } from './restore/runs.js'
 import type { OptionTable } from '../../base/options.js'
@@ -145,6 +146,10 @@ export async function verifyBackup (directory: string, options: VerifyBackupOpti
         bytes += verified
         onProgress?.(bytes)
       })
+    }
+    // So an operator learns of an obstacle to the migration while the old nodes still run.
+    if (stream === manifest.catalog && manifest.version === FORMER_BACKUP_VERSION) {
+      await backedUpCatalog(folder, signal ?? new AbortController().signal, manifest)
     }
     const generation = await generationIn(folder, manifest, stream)
     // The records that a compaction has kept are read too. The stream that stores them (the companion) may have a valid

@@ -7,6 +7,7 @@ import { erasures, isPending, referenceOf } from '../../cluster/state/erasures.j
 import { mayHaveUnlisted, members } from '../../cluster/state/members.js'
 import { restores } from '../../cluster/state/restores.js'
 import { hasMissedRecords, returns } from '../../cluster/state/returns.js'
+import { isFoundedByFormer } from '../../former/cluster/former-catalog.js'
 import { NOTHING_SEARCHED } from '../../protocols/admin/nothing-searched.js'
 import { UNLISTED } from '../../protocols/admin/unlisted-places.js'
 import type { DataPlace, PlaceEntry } from '../../actors/maintenance/data-place.js'
@@ -23,6 +24,9 @@ const ERASE_COMMAND = `catenary stream erase ${THE_STREAM} ${SAME_REFERENCE}. ` 
   'Without a key or a header, add --searched'
 const ERASE_THERE = `Find them, and run ${ERASE_COMMAND}`
 const TRIM_THERE = `${ERASE_THERE}. If they aren't erasable, trim them first`
+
+const DELETE_FORMER_BACKUP = 'it is of 0.4.0, so no erasure reaches it. An operator has to delete it with all ' +
+  'versions, and run catenary backup forget'
 
 export interface CatalogPlacesOptions {
   /** peer id of this cell */
@@ -240,9 +244,12 @@ export class Backups implements DataPlace {
     const { catalog } = this.#options
 
     return labeledBackups(partOf(catalog.state, backups)).flatMap(
-      ({ label, isStandby, erasures: reported }): PlaceEntry[] => {
+      ({ label, isStandby, isFormer, erasures: reported }): PlaceEntry[] => {
         const { erasedBelow: since = 0, left = [] } = reported ?? {}
         const place = { kind: 'backup', name: `the ${isStandby ? 'standby' : 'backup'} ${label}` } as const
+        if (isFormer === true) {
+          return [{ ...place, state: 'action', detail: DELETE_FORMER_BACKUP }]
+        }
         const detail = 'its next run erases the data. If it was deleted, an operator has to run catenary backup forget'
         const behind = streams.filter(stream => (catalog.lastDue.get(stream) ?? -1) >= since)
 
@@ -277,6 +284,14 @@ const UNLISTED_PLACES: PlaceEntry = {
   name: 'the former nodes, backups and archives that are newer than the restored backup',
   state: 'action',
   detail: `the cluster can't list them. An operator has to wipe or delete any, and run catenary node forget ${UNLISTED}`
+}
+
+const UNLISTED_BY_FORMER: PlaceEntry = {
+  kind: 'backup',
+  name: 'other backups of 0.4.0, and the results of its deleted groups and untraced pipelines',
+  state: 'action',
+  detail:
+    `the cluster can't list them. An operator has to delete or erase any, and run catenary node forget ${UNLISTED}`
 }
 
 const FORMER_ARCHIVE: PlaceEntry = {
@@ -315,7 +330,8 @@ export class FormerNodes implements DataPlace {
     return [
       ...listed,
       ...catalog.archive.formerArchives > 0 ? [FORMER_ARCHIVE] : [],
-      ...mayHaveUnlisted(part) ? [UNLISTED_PLACES] : []
+      ...mayHaveUnlisted(part) ? [UNLISTED_PLACES] : [],
+      ...mayHaveUnlisted(part) && isFoundedByFormer(catalog.state.genesis) ? [UNLISTED_BY_FORMER] : []
     ]
   }
 }

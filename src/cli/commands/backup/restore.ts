@@ -214,9 +214,7 @@ function describePlan (plan: RestorePlan, archive: string | undefined): string[]
     ...skipped.map(({ name }) => `  ${name}: skip`),
     ...describeLeftOut(leftOut),
     ...formerLists.flatMap(describeFormerLists),
-    ...archive == null
-      ? []
-      : [`This cluster takes over the archive ${archive}. Any other one that uses it can only read it then.`],
+    ...archive == null ? [] : [describeArchive(archive, plan)],
     ...streams.some(({ action, isResumed }) => action === 'recover' && isResumed !== true)
       ? ['Records that neither a node, the backup nor the archive has are lost.']
       : [],
@@ -237,6 +235,12 @@ function describePlan (plan: RestorePlan, archive: string | undefined): string[]
       `These streams come first, because they were written last. Once they accept writes, another plan follows. Partitions and internal streams that are left: ${later}.`
     ]
   ]
+}
+
+function describeArchive (archive: string, { copiesArchive }: RestorePlan): string {
+  return copiesArchive === true
+    ? `The archive ${archive} is of 0.4.0, so it is only read, and the nodes get its segments.`
+    : `This cluster takes over the archive ${archive}. Any other one that uses it can only read it then.`
 }
 
 function headingOf ({ run, moment, streams }: RestorePlan): string {
@@ -284,7 +288,7 @@ function describeTorn ({ run, torn }: Pick<RestorePlan, 'run' | 'torn'>): string
 }
 
 /** Returns the lines that describe the result of a restore. */
-function describeReport ({ run, moment, streams, skipped, damage, backup }: RestoreReport): string[] {
+function describeReport ({ run, moment, streams, skipped, damage, untraced = [], backup }: RestoreReport): string[] {
   if (streams.length === 0 && skipped.length + damage.length > 0) {
     return ['nothing was restored']
   }
@@ -305,6 +309,9 @@ function describeReport ({ run, moment, streams, skipped, damage, backup }: Rest
     ...streams.some(({ recovery }) => recovery != null)
       ? ['Verifiers of later proofs need one more value. To print it, run: catenary stream recoveries STREAM']
       : [],
+    ...untraced.map(name =>
+      `${name} has results of a pipeline whose source is purged or unknown. Erase there too when you erase a person.`
+    ),
     ...backup == null ? [] : [
       'run' in backup
         ? `backed up the result as run ${backup.run}`

@@ -4,7 +4,7 @@
  * knows every claim there. So a mistyped bucket or an empty mount can't cause a loss. The claim is replaced every hour,
  * so that an old copy of the cluster, such as a restored snapshot, doesn't know the current one, and can only read.
  */
-import { checkMarker, createMarker, readMarker } from '../store/layout.js'
+import { createMarker, readMarker } from '../store/layout.js'
 import { isTemporary } from '../store/object-store.js'
 import { unlessAborted } from '../../../base/abort.js'
 import { withDeadline } from '../../../base/deadline.js'
@@ -163,15 +163,13 @@ export class ArchiveClaim {
     const { cluster, catalog, clock } = this.#runtime
     const { location } = this.#store
     const { ids, problem } = await this.check(signal)
-    if (await readMarker(this.#store, { signal }) != null) {
-      await checkMarker(this.#store, { format: 'archive', cluster, signal })
-    } else if (!takeOver && [...catalog.allStreams.byId.keys()].some(stream => catalog.archivedBelow(stream) > 0)) {
+    const isEmpty = await readMarker(this.#store, { signal }) == null
+    if (isEmpty && !takeOver && [...catalog.allStreams.byId.keys()].some(stream => catalog.archivedBelow(stream) > 0)) {
       throw new InvalidArgumentError(
         `${location} has no archive, but this cluster has archived segments. Check the location, or copy the archive there. If it is lost, add --take-over`
       )
-    } else {
-      await createMarker(this.#store, { format: 'archive', cluster, signal })
     }
+    await createMarker(this.#store, { format: 'archive', cluster, signal })
     if (ids.length > 0 && problem != null && !takeOver) {
       throw new InvalidArgumentError(`The archive ${location} can't be enabled: ${problem}`)
     }

@@ -30,6 +30,8 @@ import type { RecordedRun } from '../../../chain/pb/descriptor.pb.js'
 
 /** version of manifests */
 export const BACKUP_VERSION = 4
+/** version of the manifests of 0.4.0, which are only read */
+export const FORMER_BACKUP_VERSION = 3
 
 export interface BackedUpStream {
   readonly name: string
@@ -210,11 +212,11 @@ export function decodeManifest (bytes: Uint8Array, path: string): Manifest {
 
 /** @throws {InvalidBackupError} */
 function checkVersion (version: unknown, path: string): void {
-  if (version !== BACKUP_VERSION) {
+  if (version !== BACKUP_VERSION && version !== FORMER_BACKUP_VERSION) {
     throw new InvalidBackupError(
       `${path} has the format ${
         String(version)
-      }, and this version of Catenary reads format ${BACKUP_VERSION}. Use the version that wrote it`
+      }, and this version of Catenary reads the formats ${FORMER_BACKUP_VERSION} and ${BACKUP_VERSION}. Use the version that wrote it`
     )
   }
 }

@@ -4,7 +4,8 @@
  */
 import { join } from 'node:path'
 import { multiaddr } from '@multiformats/multiaddr'
-import { backedUpCatalog, backupSource } from '../sources/backup-source.js'
+import { backedUpCatalog } from '../sources/backed-up-catalog.js'
+import { backupSource } from '../sources/backup-source.js'
 import { BackupFolder } from '../folder/backup-folder.js'
 import { CachingStore } from '../folder/caching-store.js'
 import { checkUnlocked } from '../folder/folder-lock.js'
@@ -31,6 +32,7 @@ import { makeKey, OPERATOR_KEY_FILE, signerOf } from '../../../transport/keys.js
 import { CATALOG_SHARDS_MAX, initNodes, nodeFolder } from '../../../node/start/cluster-file.js'
 import { BUILD } from '../../../base/level.js'
 import { nodesOf } from '../../../base/members.js'
+import { isFormerCatalog } from '../../../former/cluster/former-catalog.js'
 import type { CertifiedSeal, Recovery, Signer } from '../../../chain/index.js'
 import type { Cut } from '../../../client/admin/choose-cut.js'
 import type { StreamSource } from '../../../client/admin/stream-source.js'
@@ -85,8 +87,10 @@ export interface RestoredCluster {
   readonly newest: { readonly run: number, readonly lacks: readonly string[] }
   /** the nodes of the original cluster, which count as removed from now on */
   readonly former: ReadonlyArray<Pick<MemberRecord, 'peerId' | 'name'>>
-  /** true if the cluster has used an archive, which the restored cluster can take over */
+  /** true if the cluster has used an archive, which the restored cluster can take over unless it is migrated */
   readonly hadArchive: boolean
+  /** true if 0.4.0 has written the backup. The restored cluster needs new locations for its backups and its archive */
+  readonly isMigrated: boolean
   /** the backup's level, and the new cluster's. They differ if this build runs no nodes at the backup's level */
   readonly levels: { readonly backedUp: number, readonly restored: number }
 }
@@ -117,6 +121,7 @@ export async function restoreCluster (dir: string, options: RestoreClusterOption
   // state.
   const hadArchive = partOf(state, archive).claims.length > 0
   const backedUpLevel = levelOf(state)
+  const isMigrated = isFormerCatalog(state)
   const isNewKey = recoveryKey === 'new'
   if (!isNewKey) {
     checkSigner({ segment: cut.segment, signer: recoveryKey })
@@ -142,6 +147,7 @@ export async function restoreCluster (dir: string, options: RestoreClusterOption
     newest: { run: manifest.run, lacks },
     former: former.map(({ peerId, name }) => ({ peerId, name })),
     hadArchive,
+    isMigrated,
     levels: { backedUp: backedUpLevel, restored: levelOf(state) }
   }
 }
@@ -214,7 +220,7 @@ export async function continueCatalog (
     joinKey,
     run: recordedRunOf(chosen),
     // Builds with a lower maximum can't read this field, so a lower level wouldn't let them run the cluster either.
-    level: levelOf(state) < BUILD.levelMin ? BUILD.levelMax : undefined,
+    level: levelOf(state) < BUILD.levelMin || isFormerCatalog(state) ? BUILD.levelMax : undefined,
     now: systemClock.nowMicros(),
     signer,
     isNewKey

@@ -123,8 +123,9 @@ export async function completeStream (restoring: Restoring, step: WritableStep):
  * Records in the catalog which segments stay in the archive. That has to happen before any node begins to copy these
  * segments. Returns the heights of the segments that neither the archive nor the backup has.
  */
-async function leaveInArchive ({ recoverer, signal }: Restoring, { plan, archive }: Step): Promise<HeightRange[]> {
-  if (archive == null) {
+async function leaveInArchive (restoring: Restoring, { plan, archive }: Step): Promise<HeightRange[]> {
+  const { recoverer, copiesArchive, signal } = restoring
+  if (archive == null || copiesArchive) {
     return []
   }
   // The archive's objects are listed again, because the original cluster's nodes may have deleted some of them before

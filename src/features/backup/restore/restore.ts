@@ -1,4 +1,4 @@
-import { checkMarker } from '../../archive/store/layout.js'
+import { checkMarker, isFormerLayout } from '../../archive/store/layout.js'
 import { openStore } from '../../archive/store/open-store.js'
 import { InvalidArgumentError } from '../../../base/errors.js'
 import { abortSignal, callback, flag, listOf, objectWith, Options, text, whole } from '../../../base/options.js'
@@ -7,7 +7,7 @@ import { STREAM_NAME_BYTES_MAX } from '../../../chain/index.js'
 import { BackupFolder } from '../folder/backup-folder.js'
 import { backup } from '../backup.js'
 import { CachingStore } from '../folder/caching-store.js'
-import { backedUpCatalog } from '../sources/backup-source.js'
+import { absentFrom, backedUpCatalog } from '../sources/backed-up-catalog.js'
 import { applyNew, awaitedRuns, currentCatalog, namedStreams } from '../sources/catalog-replay.js'
 import { access } from '../../../cluster/state/access.js'
 import { partOf } from '../../../cluster/state/catalog-state.js'
@@ -21,6 +21,8 @@ import { planRestore, tryEach } from './plan.js'
 import { completeStream, recoverStage } from './recover.js'
 import { Runs } from './runs.js'
 import { TargetFinder } from './targets.js'
+import { FORMER_BACKUP_VERSION } from '../folder/manifest.js'
+import { recordFormerPlaces } from '../../../former/backup/record-former-places.js'
 import type { OptionTable } from '../../../base/options.js'
 import type { Signer } from '../../../chain/index.js'
 import type { CoreClient } from '../../../client/core-client.js'
@@ -106,6 +108,8 @@ export async function restore (
   const finder = new TargetFinder(state, await Runs.open(folder, run), run != null)
   const targets = names == null ? await finder.all() : await finder.named(names)
 
+  const marker = archive && await checkMarker(archive, { format: 'archive', cluster, signal })
+
   const pace = new Pace(bytesPerSecond)
   const catalogs = new Map<number, CatalogState>()
   const progress = { streams: 0, of: 0, bytes: 0 }
@@ -115,6 +119,7 @@ export async function restore (
     state,
     folder,
     archive,
+    copiesArchive: marker != null && isFormerLayout(marker),
     options,
     signal,
     catalogOf: async manifest => {
@@ -130,6 +135,7 @@ export async function restore (
     damage: new Set(),
     archived: new Map()
   }
+  await checkHasStreams(restoring, targets)
   const report = await carryOut(restoring, targets, progress)
   const backup = await backUpAgain(restoring, report, directory)
   if (options.checkArchive !== false) {
@@ -137,6 +143,16 @@ export async function restore (
   }
 
   return { ...report, damage: [...restoring.damage], ...onlyGiven({ backup }) }
+}
+
+/** @throws {InvalidBackupError} if the cluster lacks a stream of a restored run, and no removal explains that */
+async function checkHasStreams ({ state, catalogOf }: Restoring, { targets }: Targets): Promise<void> {
+  const restored = new Set(targets.filter(({ task }) => task === 'restore').map(({ runs }) => runs.chosen))
+  for (const manifest of restored) {
+    if (absentFrom(state, manifest.streams).length > 0) {
+      await catalogOf(manifest)
+    }
+  }
 }
 
 function runWithoutStreams (run: number, state: CatalogState, directory: string): InvalidArgumentError {
@@ -155,13 +171,15 @@ async function carryOut (
   { targets, skipped }: Targets,
   progress: { streams: number, of: number, bytes: number }
 ): Promise<RestoreReport> {
-  const { client, folder: { cluster }, archive, options, signal } = restoring
-  if (archive != null) {
-    await checkMarker(archive, { format: 'archive', cluster, signal })
-    if (options.takeOver !== true) {
-      await checkNotDrill(client, archive, signal)
-    }
+  const { client, options, signal } = restoring
+  const archive = restoring.copiesArchive ? undefined : restoring.archive
+  if (archive != null && options.takeOver !== true) {
+    await checkNotDrill(client, archive, signal)
   }
+  const isMigration = targets.some(({ task, runs }) =>
+    task !== 'repair' && runs.chosen.version === FORMER_BACKUP_VERSION
+  )
+  let untraced: readonly string[] = []
   const steps: Step[] = []
   const leftOut: LaterRecords[] = []
   const streams: RestoredStream[] = []
@@ -174,8 +192,12 @@ async function carryOut (
         await options.onPlan?.(await planOf(restoring, { ...stage, skipped: [...skipped, ...stage.skipped] }))
       }
       // The archive is taken over once, after the first plan that the caller has seen.
-      if (archive != null && steps.length === 0 && stage.steps.length > 0) {
+      const isFirst = steps.length === 0 && stage.steps.length > 0
+      if (isFirst && archive != null) {
         await takeOver(client, archive, signal)
+      }
+      if (isFirst && isMigration) {
+        untraced = await recordFormerPlaces(restoring)
       }
       steps.push(...stage.steps)
       leftOut.push(...stage.leftOut)
@@ -208,7 +230,8 @@ async function carryOut (
     moment: streams.every(({ missing }) => missing.length === 0) ? report.moment : undefined,
     maySkip: planned.filter(({ maySkip }) => maySkip).map(({ name }) => name),
     streams: streams.toSorted((a, b) => a.name < b.name ? -1 : 1),
-    damage: [...restoring.damage]
+    damage: [...restoring.damage],
+    ...untraced.length === 0 ? {} : { untraced }
   }
 }
 
@@ -230,7 +253,8 @@ async function planOf (
     leftOut,
     formerLists: await formerListsOf(restoring, steps),
     ...reason == null ? {} : { torn: { reason, consistentRun: consistent?.run } },
-    ...later === 0 ? {} : { later }
+    ...later === 0 ? {} : { later },
+    ...restoring.copiesArchive ? { copiesArchive: true } : {}
   }
 }
 

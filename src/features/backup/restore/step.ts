@@ -66,7 +66,7 @@ export async function stepOf (restoring: Restoring, target: Target): Promise<Ste
     restoring.damage.add(lacked)
   }
 
-  const archived = archive && await archivedPartOf(plan, archive)
+  const archived = archive == null || restoring.copiesArchive ? undefined : await archivedPartOf(plan, archive)
   if (archive != null && archived != null) {
     const { below, segments } = archived
     restoring.archived.set(stream, { name, source: archive.source, from: below - segments, below })

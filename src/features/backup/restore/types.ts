@@ -169,6 +169,8 @@ export interface RestorePlan {
   /** the archived records that aren't restored */
   readonly leftOut: readonly LaterRecords[]
   readonly formerLists: readonly FormerLists[]
+  /** is set if 0.4.0 has written the archive. It is then only read, and the nodes get its segments */
+  readonly copiesArchive?: true
 }
 
 export interface RestoreProgress {
@@ -194,6 +196,11 @@ export interface RestoreReport extends Omit<RestorePlan, 'streams' | 'later'> {
   readonly maySkip: readonly string[]
   /** why files of the backup or of the archive could not be used, or why a stream has kept its retention */
   readonly damage: readonly string[]
+  /**
+   * After a migration from 0.4.0, the names of the streams with results of a pipeline whose source is purged or
+   * unknown. No erasure in another stream reaches these results. It is absent if there are none.
+   */
+  readonly untraced?: readonly string[]
   /** the backup that was made after the recoveries: the number of its run, or why none was made */
   readonly backup?: { readonly run: number } | { readonly omitted: string }
 }
@@ -209,6 +216,8 @@ export interface Restoring {
   /** Returns the state of the catalog in a run. */
   readonly catalogOf: (run: Manifest) => Promise<CatalogState>
   readonly archive: ObjectStore | undefined
+  /** true if the archive is only read, so that no segment can stay there */
+  readonly copiesArchive: boolean
   readonly options: RestoreOptions
   readonly signal: AbortSignal
   /** Reports bytes that were read from the backup, and waits until they fit into the rate. */

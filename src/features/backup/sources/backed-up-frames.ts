@@ -257,3 +257,14 @@ export async function* blocksWithin (
 export function tokenOf ({ segment }: DescribedSegment, { frame, index }: BlockCursor): string {
   return `${segment}.${hashToId(frame.hashOf(index))}`
 }
+
+/** Yields the verified frames of all segments that a run has of a stream. @throws {InvalidBackupError} */
+export async function* framesOfStream (
+  folder: BackupFolder,
+  stream: BackedUpStream
+): AsyncGenerator<Frame, void, undefined> {
+  const files = await folder.files(stream.id)
+  for (const segment of (await segmentsOf(folder, stream)).filter(({ isLost }) => !isLost)) {
+    yield* framesOfSegment(folder, files, segment, stream)
+  }
+}

@@ -2,19 +2,16 @@
 import { ArchivedSegment } from '../../archive/store/archived-segment.js'
 import { InvalidBackupError } from '../../../base/errors.js'
 import { decodeCertificate, fromBase64, namedBySeal, restOfFrame } from '../../../chain/index.js'
-import { foundCatalog } from '../../../cluster/state/catalog-state.js'
 import { decodeOpenProof } from '../../../protocols/open/codec.js'
 import { framesOfSegment, sealsOf, segmentsOf } from './backed-up-frames.js'
-import { replayCatalog } from './catalog-replay.js'
 import { timelineOf } from '../folder/manifest.js'
 import { endOf, handedOver } from './segment-end.js'
 import type { Certificate, CertifiedSeal, Frame, Height, SegmentId } from '../../../chain/index.js'
 import type { RecoverySource, SegmentCopy, SourceSegment, StreamSource } from '../../../client/admin/stream-source.js'
-import type { CatalogState } from '../../../cluster/state/catalog-state.js'
 import type { OpenProof } from '../../../protocols/open/service.js'
 import type { BackedUpSegment } from './backed-up-frames.js'
 import type { BackupFolder } from '../folder/backup-folder.js'
-import type { BackedUpStream, Manifest } from '../folder/manifest.js'
+import type { BackedUpStream } from '../folder/manifest.js'
 import type { SegmentEnd } from './segment-end.js'
 import type { StreamFiles } from '../folder/stream-files.js'
 
@@ -40,24 +37,6 @@ export async function backupToRead (folder: BackupFolder, stream: BackedUpStream
   await source.readLastSeal()
 
   return { seals: async (from, limit) => await source.seals(from, limit), segment: async id => source.copyOf(id) }
-}
-
-/**
- * Verifies the catalog of a run, and returns its state.
- *
- * @param run - the run's manifest @default that of the newest run
- * @throws {InvalidBackupError} naming a damaged or missing file
- */
-export async function backedUpCatalog (
-  folder: BackupFolder,
-  signal: AbortSignal,
-  run?: Manifest
-): Promise<CatalogState> {
-  const { catalog } = run ?? await folder.manifest()
-  const state = foundCatalog(fromBase64(catalog.genesis))
-  await replayCatalog(folder, catalog, state, signal)
-
-  return state
 }
 
 class BackupSource implements RecoverySource {

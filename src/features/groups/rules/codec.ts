@@ -14,6 +14,7 @@ import { NO_KEY } from './key-index.js'
 import { countOf } from '../../../chain/heights.js'
 import { decodeRuns, encodeRuns } from '../../../chain/run-codec.js'
 import { GroupBlock as PbBlock } from './pb/group.pb.js'
+import { withoutTargets } from '../../../former/chain/former-group-block.js'
 import type { Run } from '../../../chain/heights.js'
 import type {
   GroupCommand as PbCommand,
@@ -54,13 +55,25 @@ export function encodeGroupBlock ({ commands, snapshotAt }: GroupBlock): Uint8Ar
 /** @throws {InvalidArgumentError} if the bytes aren't a group's block */
 export function decodeGroupBlock (bytes: Uint8Array): GroupBlock {
   try {
-    const { commands, snapshotAt } = PbBlock.decode(bytes)
+    const { commands, snapshotAt } = decodeAnyBlock(bytes)
 
     return { commands: commands.map(commandFromPb), snapshotAt }
   } catch (err) {
     throw err instanceof UpgradeNeededError
       ? err
       : new InvalidArgumentError(`Not a record of a group: ${(err as Error).message}`, { cause: err })
+  }
+}
+
+/** A block with unknown fields may be of 0.4.0. If it is of a newer version, the second attempt fails too. */
+function decodeAnyBlock (bytes: Uint8Array): PbBlock {
+  try {
+    return PbBlock.decode(bytes)
+  } catch (err) {
+    if (err instanceof UpgradeNeededError) {
+      return PbBlock.decode(withoutTargets(bytes))
+    }
+    throw err
   }
 }
 

@@ -27,6 +27,7 @@ export class UserProject {
   readonly #folder: string
   readonly #tools: OtherTools
   #testnet: { readonly shell: Shell, readonly closed: Promise<unknown> } | undefined
+  readonly #nodeOptions: readonly string[]
   /** differs from the usual address if another test's testnet has that port */
   #httpAddress = HTTP_ADDRESS
   #kafkaAddress = KAFKA_ADDRESS
@@ -39,12 +40,18 @@ export class UserProject {
       await symlink(join(ROOT, 'node_modules', name), join(folder, 'node_modules', name))
     }
 
-    return new UserProject(folder, tools)
+    return new UserProject(folder, tools, WITHOUT_ADDON)
   }
 
-  private constructor (folder: string, tools: OtherTools) {
+  /** Takes over a folder in which npm has installed the package. Its commands hide no warning. */
+  static installedIn (folder: string): UserProject {
+    return new UserProject(folder, {}, [])
+  }
+
+  private constructor (folder: string, tools: OtherTools, nodeOptions: readonly string[]) {
     this.#folder = folder
     this.#tools = tools
+    this.#nodeOptions = nodeOptions
   }
 
   async save (name: string, text: string): Promise<void> {
@@ -107,7 +114,7 @@ export class UserProject {
    * because it has no terminal here.
    */
   #spawn (line: string, timeout?: number): Shell {
-    const node = `"${process.execPath}" ${WITHOUT_ADDON.join(' ')}`
+    const node = `"${process.execPath}" ${this.#nodeOptions.join(' ')}`
     const { python = 'python3', env } = this.#tools
     const script = line.replace(/^node /, `${node} `)
       .replace(/^curl /, 'curl --no-progress-meter ').replace(HTTP_ADDRESS, this.#httpAddress)

@@ -97,7 +97,7 @@ async function buildCommit (root: string, commit: string, folder: string): Promi
   }
 }
 
-/** Returns the command's standard output. @throws with both of its outputs, because the compiler reports on the first */
+/** Returns the command's standard output. @throws with all its output, because the compiler doesn't use stderr */
 async function run (cwd: string, command: string, ...args: string[]): Promise<string> {
   try {
     const { stdout } = await promisify(execFile)(command, args, { cwd, maxBuffer: Infinity })

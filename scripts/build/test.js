@@ -2,50 +2,23 @@
 //
 //   node scripts/build/test.js [--faults | --long | --checkout] [OPTION ...] [FILE.test.ts ...]
 //
-// The folder of a test decides which command runs it, with a few exceptions: see SUITES. The run ends with a list of
-// what skipped tests lack. Options that aren't listed here are passed to Mocha.
+// The folder of a test decides which command runs it, with a few exceptions: see test-suites.js. The longest files
+// begin first: see test-durations.js. The run ends with a list of what skipped tests lack. Options that aren't listed
+// here are passed to Mocha.
 //
 //   --all-tools      A test fails if it lacks a tool that can be installed.
 //   --repeat-failed  In the slow suites, a file that has failed runs once more, alone. If it passes then, the run
 //                    prints FLAKY with the first failure, and succeeds. Tests on virtual time never run again.
+//   --shard I/N      Divides the files into N parts that take about equally long, and runs part I, counted from 1.
 import { spawnSync } from 'node:child_process'
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { availableParallelism, tmpdir } from 'node:os'
 import { join, relative, resolve, sep } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { committedDurations, latestDurations, longestFirst, recordDurations, shardsOf } from './test-durations.js'
+import { filesOfSuite, SUITES } from './test-suites.js'
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
-/** The folders and files of `test/` that each option selects. Without one, all other folders are run. */
-const SUITES = {
-  '--faults': ['simulation', 'powercut', 'model', 'end-to-end', 'faults', 'memory', 'siege', 'releases', 'tooling'],
-  // the slowest files, each of which belongs to a job of .ci/jobs.json
-  '--long': [
-    'simulation/erasure/many-seeds.test.ts',
-    'simulation/erasure/noticed-mistakes.test.ts',
-    'simulation/node/mistakes.test.ts',
-    'powercut/unsynced.test.ts',
-    'end-to-end/all-copies.test.ts',
-    'end-to-end/disaster.test.ts',
-    'end-to-end/learning-pages.test.ts',
-    'end-to-end/other-languages.test.ts',
-    'end-to-end/outside-tools.test.ts',
-    'end-to-end/partitioned-stream.test.ts',
-    'faults/compaction.test.ts',
-    'faults/feature-matrix.test.ts',
-    'faults/large-cluster.test.ts',
-    'faults/many-erasures.test.ts',
-    'faults/partition-growth.test.ts',
-    'faults/racing-conditions.test.ts',
-    'faults/restoring-archives.test.ts',
-    'faults/restoring-clusters.test.ts',
-    'faults/restoring-streams.test.ts',
-    'memory/large-records.test.ts',
-    'releases/releases.test.ts'
-  ],
-  '--checkout': ['checkout']
-}
-/** These folders take longest. They begin first, so that nothing is left alone at the end. */
-const LONGEST = [...SUITES['--faults'], 'docs', 'features', 'cluster', 'cli', 'actors', 'client', 'storage']
 /** These files need the whole machine, so they run alone, after the others. */
 const ALONE = ['faults/large-cluster.test.ts']
 /** A file that imports one of these runs on virtual time. Its failures can be replayed, so none of them is luck. */
@@ -69,7 +42,8 @@ const V8 = [
   '--max-semi-space-size=32'
 ]
 
-const args = process.argv.slice(2)
+const args = process.argv.slice(2).flatMap(arg => arg.startsWith('--shard=') ? arg.split('=') : arg)
+const shard = takeShard()
 const suite = SUITES[args[0]]
 const isOwnOption = arg => arg in SUITES || /^--(all-tools|repeat-failed)$/.test(arg)
 const isFile = arg => /\.test\.(ts|m?js)$/.test(arg)
@@ -84,30 +58,34 @@ function refuse (message) {
   process.exit(2)
 }
 
-/** Returns the compiled files of the suite, in the order in which they should begin. */
-function filesOfSuite () {
-  const folderOf = file => file.split('/')[0]
-  const suiteWith = name => Object.values(SUITES).find(names => names.includes(name))
-  const rank = file => (LONGEST.indexOf(folderOf(file)) + LONGEST.length + 1) % (LONGEST.length + 1)
+/** Removes `--shard I/N` from the arguments, and returns its numbers. Without the option, there is one shard. */
+function takeShard () {
+  if (!args.includes('--shard')) {
+    return { number: 1, count: 1 }
+  }
+  const [, value = ''] = args.splice(args.indexOf('--shard'), 2)
+  const [, number, count] = /^([1-9]\d{0,3})\/([1-9]\d{0,3})$/.exec(value) ?? []
+  if (number == null || Number(number) > Number(count) || args.includes('--shard')) {
+    refuse('--shard needs one value I/N, with I from 1 to N, as in: --shard 2/4')
+  }
 
-  // found by their sources, because the build output of a deleted test remains
-  return readdirSync(join(root, 'test'), { recursive: true }).map(file => file.replaceAll(sep, '/'))
-    .filter(file => file.endsWith('.test.ts'))
-    .filter(file => (suiteWith(file) ?? suiteWith(folderOf(file))) === suite)
-    .sort((one, other) => rank(one) - rank(other) || (one < other ? -1 : 1))
-    .map(compiled)
+  return { number: Number(number), count: Number(count) }
 }
 
-function compiled (source) {
-  return join(root, 'dist/test', source.replace(/ts$/, 'js'))
+/** Returns the file that Mocha runs for a name, which is a source's path below `test/`, or a file of JavaScript. */
+function compiled (name) {
+  return name.endsWith('.ts') ? join(root, 'dist/test', name.replace(/ts$/, 'js')) : name
 }
 
-/** Returns the compiled file for an argument, which names a test's source or a file of JavaScript. */
-function fileOf (arg) {
-  return arg.endsWith('.ts') ? compiled(relative(join(root, 'test'), resolve(arg))) : resolve(arg)
+/** Returns the name for an argument, which is the path of a test's source or of a file of JavaScript. */
+function nameOf (arg) {
+  return arg.endsWith('.ts') ? relative(join(root, 'test'), resolve(arg)).replaceAll(sep, '/') : resolve(arg)
 }
 
-const files = args.some(isFile) ? args.filter(isFile).map(fileOf) : filesOfSuite()
+const allNames = args.some(isFile) ? args.filter(isFile).map(nameOf) : filesOfSuite(root, suite)
+// Every machine must divide the files in the same way, so its own durations only decide the order.
+const names = shardsOf(allNames, committedDurations(root), shard.count)[shard.number - 1]
+const files = longestFirst(names, latestDurations(root)).map(compiled)
 
 const folder = mkdtempSync(join(tmpdir(), 'catenary-test-'))
 /** test/needs.ts adds a line for each test that it skips */
@@ -115,12 +93,16 @@ const skips = join(folder, 'skips')
 writeFileSync(skips, '')
 /** the reporter adds a line for each failure */
 const failuresFile = join(folder, 'failures')
+/** timing-hooks.js adds a line for each file */
+const timingsFile = join(folder, 'timings')
+writeFileSync(timingsFile, '')
 const env = {
   ...process.env,
   // Catenary and other programs keep their files there, and not in the user's home directory
   ...Object.fromEntries(['CACHE', 'CONFIG', 'DATA'].map(kind => [`XDG_${kind}_HOME`, join(folder, kind)])),
   CATENARY_TEST_SKIPS: skips,
   CATENARY_TEST_FAILURES: failuresFile,
+  CATENARY_TEST_TIMINGS: timingsFile,
   // the many processes of the tests then compile their code only once
   NODE_COMPILE_CACHE: join(folder, 'code'),
   ...args.includes('--all-tools') ? { CATENARY_TEST_ALL_TOOLS: '1' } : {}
@@ -135,6 +117,8 @@ function run (selected) {
     ...V8,
     join(root, 'node_modules/mocha/bin/mocha.js'),
     '--parallel',
+    '--require',
+    join(root, 'scripts/build/timing-hooks.js'),
     ...mochaOptions.some(option => option.startsWith('--jobs')) ? [] : ['--jobs', PROCESSES],
     ...suite == null ? [] : ['--timeout', SLOW_TIMEOUT_MS],
     ...mayRepeat ? ['--reporter', join(root, 'scripts/build/noting-reporter.cjs')] : [],
@@ -188,6 +172,13 @@ const turns = [
 ]
 const results = turns.filter(turn => turn.length > 0).map(passes)
 process.exitCode = results.includes(false) ? 1 : 0
+
+// A file that has failed, or of which only some tests have run, says nothing about its usual duration.
+if (process.exitCode === 0 && !mochaOptions.some(option => /^(-[fg]|--f?grep)/.test(option))) {
+  const sources = new Map(names.filter(name => name.endsWith('.ts')).map(name => [compiled(name), name]))
+  const timings = linesOf(timingsFile).map(line => JSON.parse(line)).filter(({ file }) => sources.has(file))
+  recordDurations(root, Object.fromEntries(timings.map(({ file, seconds }) => [sources.get(file), seconds])))
+}
 
 const missing = linesOf(skips).sort()
 rmSync(folder, { recursive: true })

@@ -28,7 +28,7 @@ describe("the table of CI's jobs", () => {
   })
 
   it('has every long test in a job of the gate', () => {
-    const [, list] = /'--long': \[([^\]]*)\]/.exec(read('scripts/build/test.js'))!
+    const [, list] = /'--long': \[([^\]]*)\]/.exec(read('scripts/build/test-suites.js'))!
     const commands = commandsOf(table.jobs.filter(({ when }) => when === 'always' || when === 'turn'))
 
     expect(list!.match(/[\w/-]+\.test\.ts/g)!.filter(file => !commands.includes(file))).to.deep.equal([])

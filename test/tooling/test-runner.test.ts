@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process'
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect } from 'chai'
 
@@ -83,5 +83,85 @@ describe('the test runner', () => {
     expect(status).to.equal(1)
     expect(output).to.include('0 passing')
     expect(output.match(/nothing has handled that: Error: forgotten/g)).to.have.length(3)
+  })
+})
+
+describe("the test runner's durations", () => {
+  const COMMITTED = { 'a.test.ts': 1, 'b.test.ts': 5, 'c.test.ts': 2, 'd.test.ts': 2, 'deleted.test.ts': 9 }
+  let root: string
+
+  function write (path: string, content: string): void {
+    mkdirSync(dirname(join(root, path)), { recursive: true })
+    writeFileSync(join(root, path), content)
+  }
+
+  function writeTest (name: string, body = ''): void {
+    write(`test/${name}.test.ts`, '')
+    write(
+      `dist/test/${name}.test.js`,
+      `import { appendFileSync } from 'node:fs'
+      it('${name}', async () => { appendFileSync('runs', '${name}'); ${body} })`
+    )
+  }
+
+  /** Returns the names of the tests that have run, in their order. */
+  function run (...args: string[]): { status: number | null, runs: string } {
+    write('runs', '')
+    const { status } = spawnSync(process.execPath, ['scripts/build/test.js', ...args], { cwd: root })
+
+    return { status, runs: readFileSync(join(root, 'runs'), 'utf8') }
+  }
+
+  beforeEach(() => {
+    root = mkdtempSync(join(tmpdir(), 'catenary-durations-'))
+    for (const name of ['test.js', 'test-durations.js', 'test-suites.js', 'timing-hooks.js']) {
+      cpSync(join(dirname(RUNNER), name), join(root, 'scripts/build', name))
+    }
+    symlinkSync(join(dirname(RUNNER), '../../node_modules'), join(root, 'node_modules'), 'junction')
+    write('package.json', '{ "type": "module" }')
+    write('.ci/test-durations.json', JSON.stringify(COMMITTED))
+    for (const name of 'abcd') {
+      writeTest(name)
+    }
+  })
+  afterEach(() => {
+    rmSync(root, { recursive: true })
+  })
+
+  it('are recorded for each file that has run, and dropped for a deleted file', () => {
+    writeTest('new', 'await new Promise(resolve => setTimeout(resolve, 300))')
+    run('test/new.test.ts', 'test/b.test.ts')
+    const recorded = JSON.parse(readFileSync(join(root, 'build/test-durations.json'), 'utf8')) as Record<string, number>
+
+    expect(recorded).to.have.keys('a.test.ts', 'b.test.ts', 'c.test.ts', 'd.test.ts', 'new.test.ts')
+    expect(recorded['new.test.ts']).to.be.at.least(0.3)
+    expect(recorded['b.test.ts']).to.be.below(5)
+  })
+
+  it('are not recorded by a run that fails, or that leaves out tests', () => {
+    writeTest('a', 'throw new Error()')
+
+    expect([run('test/a.test.ts').status, run('test/b.test.ts', '--grep', 'b').status]).to.deep.equal([1, 0])
+    expect(existsSync(join(root, 'build/test-durations.json'))).to.equal(false)
+  })
+
+  it('let the longest files begin first, after the unknown ones', () => {
+    writeTest('e')
+    write('build/test-durations.json', '{ "d.test.ts": 7 }')
+
+    expect(run('--jobs=1')).to.deep.equal({ status: 0, runs: 'edbca' })
+  })
+
+  it('divide the files into equal shards, whatever this machine has recorded', () => {
+    write('build/test-durations.json', '{ "a.test.ts": 100 }')
+
+    expect([run('--jobs=1', '--shard', '1/2').runs, run('--jobs=1', '--shard=2/2').runs]).to.deep.equal(['b', 'acd'])
+    expect(run('--shard', '5/5')).to.deep.equal({ status: 0, runs: '' })
+  })
+
+  it("refuse a shard that doesn't exist", () => {
+    for (const value of [['0/2'], ['3/2'], ['1'], []]) {
+      expect(run('--shard', ...value)).to.deep.equal({ status: 2, runs: '' })
+    }
   })
 })

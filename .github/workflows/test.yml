@@ -50,16 +50,25 @@ jobs:
         name: ${{ fromJSON(needs.table.outputs.names) }}
     steps:
       - uses: actions/checkout@v4
+        with:
+          # Some checks build earlier versions from their commits.
+          fetch-depth: 0
       - uses: mamba-org/setup-micromamba@v2
       - run: git config --global --add safe.directory "$PWD"
       - run: .ci/run ${{ matrix.name }}
 
   readme:
-    name: The README's commands
+    name: The README's commands, and shard ${{ matrix.shard }} of the slow tests
     runs-on: ubuntu-latest
     timeout-minutes: 60
+    strategy:
+      fail-fast: false
+      matrix:
+        shard: [1/2, 2/2]
     steps:
       - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0
       - uses: actions/setup-node@v4
         with:
           node-version: '26'
@@ -67,7 +76,7 @@ jobs:
       - run: npm ci
       - run: npm run testnet -- --demo
       - run: npm test
-      - run: npm run test:faults
+      - run: npm run test:faults -- --shard ${{ matrix.shard }}
 
   package:
     name: Package

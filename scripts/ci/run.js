@@ -1,81 +1,63 @@
-// Runs CI's jobs one after the other, and stops at the first that fails. `.ci/run` lists the arguments.
-import { spawnSync } from 'node:child_process'
-import { delimiter } from 'node:path'
-import { inOrder, readTable } from './jobs.js'
-import { install } from './tools.js'
+// The command of the gate. `.ci/run` lists the arguments.
+import { parseArgs } from 'node:util'
+import { GateRun } from './gate-run.js'
+import { readHistory } from './history.js'
+import { planLines, summaryLines } from './job-report.js'
+import { readTable } from './jobs.js'
+import { select, shareAt, SHARES } from './selection.js'
+/** @import { Choice } from './selection.js' */
 
-const { jobs, tools, limitSeconds } = readTable()
-const args = process.argv.slice(2)
-const names = args.filter(arg => arg !== '--list')
-const unknown = names.find(name => !jobs.some(job => job.name === name))
-if (unknown != null) {
-  console.error(`There is no job ${unknown}. Choose from: ${jobs.map(({ name }) => name).join(', ')}`)
-  process.exit(2)
-}
-const candidates = names.length > 0 ? jobs.filter(({ name }) => names.includes(name)) : inOrder(jobs)
-/** mmap-io asks for C++17, which the headers of Node.js reject. */
-const INSTALL = 'node --version && CXXFLAGS=-std=c++20 npm ci'
-let isInstalled = false
+const { values: options, positionals: names } = readArguments()
+const table = readTable('.')
+const choices = names.length > 0 ? named() : selected()
+const limitSeconds = names.length > 0 ? Infinity : table.limitSeconds
 
-if (args.includes('--list')) {
-  list()
+if (options.list === true) {
+  console.log(planLines(choices, table.setupSeconds, limitSeconds).join('\n'))
 } else {
-  process.exitCode = runAll() ? 0 : 1
-}
-
-function fits (job, elapsedSeconds) {
-  return job.when === 'always' || names.length > 0 || elapsedSeconds + job.seconds <= limitSeconds
-}
-
-/** Prints the jobs that would run if each took as long as the table says. */
-function list () {
-  let total = 0
-  for (const job of candidates) {
-    if (fits(job, total)) {
-      console.log(lineOf(job, job.seconds))
-      total += job.seconds ?? 0
-    } else {
-      console.log(lineOf(job, undefined, 'has no time left'))
-    }
+  // A job has a process group of its own, so the terminal's signals don't reach it.
+  const interruption = new AbortController()
+  for (const signal of ['SIGHUP', 'SIGINT', 'SIGTERM']) {
+    process.on(signal, () => interruption.abort())
   }
-  console.log(`${total} s in all`)
+  const run = new GateRun(table.tools, limitSeconds, interruption.signal)
+  process.exitCode = await run.passes(choices) ? 0 : 1
+  console.log(summaryLines(run, process.uptime()).join('\n'))
 }
 
-/** Returns true if all jobs that have run have passed. */
-function runAll () {
-  const summary = []
+function readArguments () {
   try {
-    for (const job of candidates) {
-      const began = process.uptime()
-      if (!fits(job, began)) {
-        summary.push(lineOf(job, undefined, 'had no time left'))
-        continue
-      }
-      const hasPassed = passes(job)
-      summary.push(lineOf(job, Math.round(process.uptime() - began), hasPassed ? 'passed' : 'FAILED'))
-      if (!hasPassed) {
-        return false
-      }
-    }
-
-    return true
-  } finally {
-    console.log([...summary, `${Math.round(process.uptime())} s in all`].join('\n'))
+    return parseArgs({ allowPositionals: true, options: { list: { type: 'boolean' }, at: { type: 'string' } } })
+  } catch (err) {
+    return refuse(`${String(err)}\nUsage: .ci/run [--list] [--at COMMIT | NAME...]`)
   }
 }
 
-function passes ({ name, command, tools: needed = [] }) {
-  console.log(`=== ${name}: ${command}`)
-  const toolFolders = install(needed.map(tool => ({ name: tool, ...tools[tool] })))
-  const PATH = [process.env.PATH, ...toolFolders].join(delimiter)
-  const script = isInstalled ? command : `${INSTALL} && ${command}`
-  isInstalled = true
+/** @returns {Choice[]} */
+function named () {
+  const unknown = names.find(name => !table.jobs.some(job => job.name === name))
+  if (unknown != null) {
+    refuse(`There is no job ${unknown}. Choose from: ${table.jobs.map(({ name }) => name).join(', ')}`)
+  }
+  if (options.at != null) {
+    refuse('--at selects the jobs, so give either --at or names of jobs')
+  }
 
-  return spawnSync('bash', ['-c', script], { stdio: 'inherit', env: { ...process.env, PATH } }).status === 0
+  return table.jobs.filter(({ name }) => names.includes(name)).map(job => ({ job, cause: 'named', why: 'named' }))
 }
 
-function lineOf ({ name, when }, seconds, outcome = '') {
-  const duration = seconds == null ? '' : `${seconds} s`
+function selected () {
+  const history = readHistory(options.at) ?? refuse(`--at needs a commit, but this clone has no ${options.at}`)
+  console.log(`${history.description}. Share ${shareAt(history.commitNumber)} of ${SHARES} is due.`)
 
-  return `${duration.padStart(7)}  ${when.padEnd(7)} ${name.padEnd(18)} ${outcome}`.trimEnd()
+  return select(table.jobs, history)
+}
+
+/**
+ * @param {string} message
+ * @returns {never}
+ */
+function refuse (message) {
+  console.error(message)
+  process.exit(2)
 }

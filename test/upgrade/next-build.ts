@@ -45,7 +45,7 @@ const CHANGES: ReadonlyArray<readonly [string, string | RegExp, string]> = [
   ],
 
   ['src/chain/seals/seal.ts', /(export enum SealReason \{[^}]*= \d+)/, '$1, tagged'],
-  ['src/chain/seals/seal.ts', /(const LAST_REASONS.*)\]/, '$1, SealReason.tagged]'],
+  ['src/chain/seals/seal.ts', /(const LAST_REASONS.*)\]/, `$1, { level: ${LEVEL}, last: SealReason.tagged }]`],
   [
     'src/node/services/stream-changes.ts',
     /SealReason\.settings/g,

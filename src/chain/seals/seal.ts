@@ -30,8 +30,8 @@ export enum SealReason {
   archiving = 12
 }
 
-/** The last reason of each level, from level 1. A new reason gets the next number. */
-const LAST_REASONS: readonly SealReason[] = [SealReason.archiving]
+/** The last reason of each level that adds any. A new reason gets the next number. */
+const LAST_REASONS: ReadonlyArray<{ level: number, last: SealReason }> = [{ level: 1, last: SealReason.archiving }]
 
 export interface Seal {
   readonly reason: SealReason
@@ -74,7 +74,7 @@ export function decodeSeal (bytes: Uint8Array): Seal {
   if (pb.reason < SealReason.full) {
     throw new InvalidDescriptorError('a seal has no reason')
   }
-  const level = LAST_REASONS.findIndex(last => pb.reason <= last) + 1 || Infinity
+  const level = LAST_REASONS.find(({ last }) => pb.reason <= last)?.level ?? Infinity
   strictly(() => needsLevel(`the seal reason ${SealReason[pb.reason] ?? pb.reason}`, level))
   if ((pb.reason === SealReason.locked) !== (pb.successorBytes == null)) {
     throw new InvalidDescriptorError('a seal has no successor if, and only if, it locks the stream')

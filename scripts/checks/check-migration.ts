@@ -163,7 +163,10 @@ async function migrate (): Promise<void> {
   await old.run('backup', 'backup')
   show(await current.offline('backup', 'verify', 'backup'))
   await old.stop()
-  await rejects(current.offline('node', '--cluster', 'old/cluster.json', '--data', 'old/node-1'), /cluster init NEW-DIRECTORY --restore BACKUP/)
+  await rejects(
+    current.offline('node', '--cluster', 'old/cluster.json', '--data', 'old/node-1'),
+    /cluster init NEW-DIRECTORY --restore BACKUP/
+  )
   show(await current.offline('cluster', 'init', 'new', '--restore', 'backup', '--key', keyFile))
   await current.start()
   show(await current.run('restore', 'backup', '--yes'))

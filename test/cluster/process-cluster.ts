@@ -17,6 +17,8 @@ export interface ProcessOptions {
   readonly isOptimized?: boolean
   /** a module that each node loads first. Such nodes are optimized, and need a Unix shell @default none */
   readonly preload?: URL
+  /** the size of each node's heap. Such nodes are optimized, and need a Unix shell @default that of Node.js */
+  readonly heapMiB?: number
   /** returns the zone of node `index` @default none */
   readonly zone?: (index: number) => string
   /** lets the nodes serve Kafka clients @default false */
@@ -39,11 +41,15 @@ export class ProcessCluster extends Cluster<TestnetNode> {
 
   static async start (
     nodes: number,
-    { isOptimized = false, preload, zone, hasKafka = false, settings = [] }: ProcessOptions = {}
+    { isOptimized = false, preload, heapMiB, zone, hasKafka = false, settings = [] }: ProcessOptions = {}
   ): Promise<ProcessCluster> {
     const dir = await mkdtemp(join(tmpdir(), 'catenary-processes-'))
     const plain = isOptimized ? [] : UNOPTIMIZED
-    const command = preload == null ? plain : ['sh', '-c', `exec "$0" --import "${preload.href}" "$@"`]
+    const flags = [
+      ...preload == null ? [] : [`--import "${preload.href}"`],
+      ...heapMiB == null ? [] : [`--max-old-space-size=${heapMiB}`]
+    ]
+    const command = flags.length === 0 ? plain : ['sh', '-c', `exec "$0" ${flags.join(' ')} "$@"`]
     try {
       await initCluster(dir, { nodes, zone, open: true })
       return new ProcessCluster(

@@ -43,8 +43,8 @@ export interface RecordParts {
 }
 
 /**
- * Encodes a record into newly allocated memory. @throws {MalformedRecordError} if it has too many headers, or one with
- * an invalid name, or if its time is out of range
+ * Encodes a record into newly allocated memory. @throws {MalformedRecordError} if a header has an invalid name, or if
+ * its time is out of range
  */
 export function encodeRecord ({ key, headers, value, time }: RecordParts): Uint8Array {
   if (time != null && (!Number.isSafeInteger(time) || time < 0 || time >= TIME_END)) {
@@ -97,8 +97,31 @@ export function encodeValue (value: Uint8Array | string): Uint8Array {
  */
 export function valueOfRecord (bytes: Uint8Array): Uint8Array | undefined {
   const hasOnlyValue = bytes[0] === 0 && bytes[1] === 0 && bytes[2] === 0
+  if (hasOnlyValue) {
+    return bytes.subarray(VALUE_AT)
+  }
+  const cursor = new RecordCursor(bytes)
+  cursor.skipOptional('the key')
+  for (let left = cursor.headers(), index = 0; index < left; index++) {
+    cursor.skipName(index)
+    cursor.skipOptional('the value of a header')
+  }
 
-  return hasOnlyValue ? bytes.subarray(VALUE_AT) : decodeRecord(bytes).value
+  return cursor.value()
+}
+
+/**
+ * Yields the headers of a record. A record can have millions, which would fill a node's memory as a list.
+ *
+ * @throws {MalformedRecordError} if its headers can't be read
+ * @internal
+ */
+export function* headersOfRecord (bytes: Uint8Array): Generator<RecordHeader, void, undefined> {
+  const cursor = new RecordCursor(bytes)
+  cursor.skipOptional('the key')
+  for (let left = cursor.headers(), index = 0; index < left; index++) {
+    yield { name: cursor.name(index), value: cursor.optional('the value of a header') }
+  }
 }
 
 /**

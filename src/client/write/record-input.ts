@@ -19,8 +19,8 @@ export interface RecordData {
   /** the record's key. A record without a key differs from a record with an empty key */
   readonly key?: Bytes | undefined
   /**
-   * The record's headers, at most 64, which keep their order. In a list of pairs, names may repeat. A header whose
-   * value is null has no value. In an object, a header whose value is undefined is left out, as in JSON.
+   * The record's headers, which keep their order. In a list of pairs, names may repeat. A header whose value is
+   * null has no value. In an object, a header whose value is undefined is left out, as in JSON.
    */
   readonly headers?: Readonly<Record<string, Bytes | null | undefined>> | Iterable<HeaderData> | undefined
   /** null or omitted: a tombstone, which deletes the key's previous value. Setting it to undefined is an error */

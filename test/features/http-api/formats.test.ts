@@ -2,7 +2,9 @@ import { expect } from 'chai'
 import * as fc from 'fast-check'
 import { InvalidArgumentError } from '../../../src/base/errors.js'
 import { decodeEnvelope } from '../../../src/features/http-api/format/envelope.js'
-import { isArray, isJson, partsOf } from '../../../src/features/http-api/format/json-parts.js'
+import { dataLinesOf } from '../../../src/features/http-api/format/event-data.js'
+import { isArray, partsOf } from '../../../src/features/http-api/format/json-parts.js'
+import { isJson, measureJson } from '../../../src/features/http-api/format/json-scanner.js'
 import { formatOffset } from '../../../src/features/http-api/format/offset.js'
 import { parseOffset } from '../../../src/features/http-api/format/parse-offset.js'
 import { HttpError } from '../../../src/features/http-api/problem.js'
@@ -18,6 +20,75 @@ function statusOf (check: () => unknown): number {
     return (err as HttpError).status
   }
 }
+
+describe('the scanner of JSON', () => {
+  function expectSameVerdict (text: string): void {
+    const bytes = Buffer.from(text)
+    const isParsed = statusOf(() => JSON.parse(bytes.toString())) === 200
+    expect(isJson(bytes), JSON.stringify(text)).to.equal(isParsed)
+  }
+
+  it('accepts exactly the short texts that JSON.parse accepts', async () => {
+    const pieces = [
+      ...'[]{},:"\\ \t\n\f019-+.eEué\0',
+      '"a"',
+      '"a":',
+      'true',
+      'fals',
+      'null',
+      '\\n',
+      '\\u00aF',
+      '\\u00g0'
+    ]
+    await fc.assert(
+      fc.property(fc.array(fc.constantFrom(...pieces), { maxLength: 6 }), texts => {
+        const text = texts.join('')
+        for (const whole of [text, `"${text}"`, `[${text}]`, `{${text}}`, `{"a":1${text}}`]) {
+          expectSameVerdict(whole)
+        }
+      }),
+      { numRuns: 3_000 }
+    )
+  })
+
+  it('accepts any value, and judges it like JSON.parse when a character is missing', async () => {
+    await fc.assert(
+      fc.property(fc.jsonValue({ stringUnit: 'binary' }), fc.nat(2), fc.nat(), (value, indent, place) => {
+        const text = JSON.stringify(value, null, indent)
+        const at = place % text.length
+        expectSameVerdict(text)
+        expectSameVerdict(text.slice(0, at) + text.slice(at + 1))
+      }),
+      { numRuns: 1_000 }
+    )
+  })
+
+  it('counts values and levels, and matches brackets at any depth', () => {
+    const deep = `${'[{"a":'.repeat(1_000)}1${'}]'.repeat(1_000)}`
+
+    expect(
+      ['1', ' [ ] ', '{"a":[1,{}],"b":"[["}', deep, `${deep.slice(0, -2)}]}`].map(text =>
+        measureJson(Buffer.from(text))
+      )
+    )
+      .to.deep.equal([
+        { values: 1, depth: 0 },
+        { values: 1, depth: 1 },
+        { values: 5, depth: 3 },
+        { values: 2_001, depth: 2_000 },
+        undefined
+      ])
+  })
+})
+
+describe('the data of an event', () => {
+  it('has a field for each line, which keeps a leading space', async () => {
+    await fc.assert(fc.property(fc.string({ unit: fc.constantFrom('\r', '\n', ' ', 'é') }), text => {
+      const lines = text.split(/\r\n|\r|\n/).map(line => `data:${line.startsWith(' ') ? ' ' : ''}${line}\n`)
+      expect(Buffer.from(dataLinesOf(Buffer.from(text))).toString()).to.equal(lines.join(''))
+    }))
+  })
+})
 
 describe('the elements of a JSON array', () => {
   it('keep their bytes', () => {
@@ -57,6 +128,17 @@ describe('the envelope of a record', () => {
     for (const headers of ['{"a":"b","c":null}', '[["a","b"],["c",null]]']) {
       const text = `{"height":7,"key":{"base64":"/w=="},"headers":${headers},"json": {"n": 1.10} }`
       expect(decodeEnvelope(Buffer.from(text))).to.deep.equal(expected)
+    }
+  })
+
+  it('has up to 1,000 headers, as an object or as pairs', () => {
+    const pairs = Array.from({ length: 1_001 }, (_, index) => [`h${index}`, { base64: '/w==' }] as const)
+    for (const form of [Array.from, Object.fromEntries] as Array<(given: typeof pairs) => unknown>) {
+      const decode = (given: typeof pairs): unknown =>
+        decodeEnvelope(Buffer.from(JSON.stringify({ json: 1, headers: form(given) }))).headers
+
+      expect(decode(pairs.slice(1))).to.have.length(1_000)
+      expect(() => decode(pairs)).to.throw(InvalidArgumentError, 'more than 1000 headers')
     }
   })
 

@@ -1,24 +1,22 @@
 /** Turns records into the bodies of responses, and into server-sent events. */
-import { concat, decodeRecord } from '../../../chain/index.js'
+import { concat } from '../../../chain/index.js'
 import { JSON_TYPE } from '../../../chain/records/media-type.js'
 import { hasOnlyState } from '../keys/key-state.js'
 import { bufferOf, encodeEnvelope } from './envelope.js'
-import { isJson } from './json-parts.js'
-import type { Settings, RecordParts } from '../../../chain/index.js'
+import { dataLinesOf } from './event-data.js'
+import { isJson } from './json-scanner.js'
+import type { Settings } from '../../../chain/index.js'
 import type { StreamRecord } from '../../../client/read/stream-record.js'
 
 const NOTHING = Buffer.alloc(0)
 const NULL = Buffer.from('null')
+const EVENT_LINE = Buffer.from('event: data\n')
 const JSON_PUNCTUATION = { opening: Buffer.from('['), separator: Buffer.from(','), closing: Buffer.from(']') }
 const NO_PUNCTUATION = { opening: NOTHING, separator: NOTHING, closing: NOTHING }
 
 /** Returns the media type of a request's bodies. Envelopes are JSON, whatever their values are. */
 export function mediaTypeOf ({ mediaType = JSON_TYPE }: Pick<Settings, 'mediaType'>, hasEnvelopes: boolean): string {
   return hasEnvelopes ? JSON_TYPE : mediaType
-}
-
-export function recordIn ({ data }: StreamRecord, { content }: Settings): RecordParts {
-  return content === 'records' ? decodeRecord(data) : { headers: [], value: data }
 }
 
 export class BodyFormat {
@@ -63,11 +61,9 @@ export class BodyFormat {
 
   /** Returns the lines of an event with these records, without its id and the empty line that ends it. */
   encodeEvent (blocks: readonly StreamRecord[]): Uint8Array {
-    const text = this.bodyOf([this.encode(blocks)]).toString(this.needsBase64 ? 'base64' : 'latin1')
-    // A client removes one space after the colon, so a line that begins with a space needs another one.
-    const lines = `\n${text}`.replaceAll(/(?:\r\n|\r|\n)( ?)/g, '\ndata:$1$1')
+    const body = this.bodyOf([this.encode(blocks)])
 
-    return Buffer.from(`event: data${lines}\n`, 'latin1')
+    return concat([EVENT_LINE, dataLinesOf(this.needsBase64 ? Buffer.from(body.toString('base64')) : body)])
   }
 
   #add (parts: Uint8Array[], block: StreamRecord): void {
@@ -78,11 +74,11 @@ export class BodyFormat {
         return
       }
       // Any other value, such as `1,2` or `1]`, would change the array around it.
-      if (value == null || isJson(bufferOf(value))) {
+      if (value == null || isJson(value)) {
         parts.push(value ?? NULL)
         return
       }
     }
-    parts.push(...encodeEnvelope(block, recordIn(block, this.#settings)))
+    parts.push(...encodeEnvelope(block, this.#settings))
   }
 }

@@ -2,10 +2,18 @@
 import { InvalidArgumentError } from '../../../base/errors.js'
 import { shown } from '../../../base/options.js'
 import { bytesJsonOf, recordFieldsOf } from '../../../chain/records/record-json.js'
-import { isJson, isObject, partsOf } from './json-parts.js'
-import type { RecordHeader, RecordParts } from '../../../chain/index.js'
+import { headersOfRecord, keyOfRecord, timeOfRecord } from '../../../chain/records/records.js'
+import { isArray, isObject, partsOf } from './json-parts.js'
+import { isJson, measureJson } from './json-scanner.js'
+import type { RecordHeader, RecordParts, Settings } from '../../../chain/index.js'
 import type { StreamRecord } from '../../../client/read/stream-record.js'
 
+/** the maximum number of headers of a record in a request. Each takes about 1 KiB of memory until it is encoded */
+export const HEADERS_MAX = 1_000
+/** No valid field but `json` has more JSON values: a list of pairs, each with a name and an object with base64. */
+const FIELD_VALUES_MAX = 1 + 4 * HEADERS_MAX
+/** The headers of a stored record become bytes whenever their text has this many characters. */
+const TEXT_LENGTH_MAX = 64 * 1024
 /** A writer may send back what a read has returned about a record's origin, and it is ignored. */
 const ORIGIN_FIELDS = ['partition', 'height', 'token', 'time', 'recordTime', 'author']
 const FIELDS = ['key', 'headers', 'json', 'value', 'tombstone', ...ORIGIN_FIELDS]
@@ -16,17 +24,33 @@ export function bufferOf (bytes: Uint8Array): Buffer {
 }
 
 /** Returns the parts of a record's envelope. A value that is JSON keeps its bytes. */
-export function encodeEnvelope ({ height, token, timestamp }: StreamRecord, parts: RecordParts): Uint8Array[] {
-  const fields = recordFieldsOf({ height, token, timestamp }, parts)
-  const { value } = parts
-  if (value == null) {
-    return [Buffer.from(JSON.stringify({ ...fields, tombstone: true }))]
+export function encodeEnvelope (record: StreamRecord, { content }: Pick<Settings, 'content'>): Uint8Array[] {
+  const { height, token, timestamp, data, valueBytes: value } = record
+  const isRecord = content === 'records'
+  const own = isRecord ? { key: keyOfRecord(data), time: timeOfRecord(data) } : {}
+  const { headers: _, ...fields } = recordFieldsOf({ height, token, timestamp }, { ...own, headers: [] })
+  const parts: Uint8Array[] = []
+  let text = `${JSON.stringify(fields).slice(0, -1)},"headers":[`
+  if (isRecord) {
+    let separator = ''
+    for (const header of headersOfRecord(data)) {
+      text += separator + JSON.stringify([header.name, header.value == null ? null : bytesJsonOf(header.value)])
+      separator = ','
+      if (text.length >= TEXT_LENGTH_MAX) {
+        parts.push(Buffer.from(text))
+        text = ''
+      }
+    }
   }
-  if (!isJson(bufferOf(value))) {
-    return [Buffer.from(JSON.stringify({ ...fields, value: bytesJsonOf(value) }))]
+  if (value == null) {
+    parts.push(Buffer.from(`${text}],"tombstone":true}`))
+  } else if (isJson(value)) {
+    parts.push(Buffer.from(`${text}],"json":`), value, CLOSE)
+  } else {
+    parts.push(Buffer.from(`${text}],"value":`), Buffer.from(JSON.stringify(bytesJsonOf(value))), CLOSE)
   }
 
-  return [Buffer.from(`${JSON.stringify(fields).slice(0, -1)},"json":`), value, CLOSE]
+  return parts
 }
 
 /** @param bytes - valid JSON @throws {InvalidArgumentError} */
@@ -35,7 +59,8 @@ export function decodeEnvelope (bytes: Buffer): RecordParts {
     throw new InvalidArgumentError('it must be an object, such as {"key": "ada", "json": {"item": "book"}}')
   }
   const fields = fieldsOf(bytes)
-  const parsed = (name: string): unknown => JSON.parse(fields.get(name)?.toString() ?? 'null')
+  checkHeaderCount(fields.get('headers'))
+  const parsed = (name: string): unknown => parseField(fields.get(name), name)
   const json = fields.get('json')
   const value = bytesOf(parsed('value'), 'its value')
   const tombstone = parsed('tombstone') ?? false
@@ -66,6 +91,31 @@ function fieldsOf (object: Buffer): Map<string, Buffer> {
   }
 
   return fields
+}
+
+/** @throws {InvalidArgumentError} if a record has too many headers, in a list or in an object */
+function checkHeaderCount (headers: Buffer | undefined): void {
+  if (headers == null || !(isArray(headers) || isObject(headers))) {
+    return
+  }
+  const partsMax = isObject(headers) ? 2 * HEADERS_MAX : HEADERS_MAX
+  if (partsOf(headers).drop(partsMax).next().done !== true) {
+    throw new InvalidArgumentError(`it has more than ${HEADERS_MAX} headers. Put further data into its value`)
+  }
+}
+
+/** Returns null for a missing field. @throws {InvalidArgumentError} if parsing would build more than any valid field */
+function parseField (field: Buffer | undefined, name: string): unknown {
+  if (field == null) {
+    return null
+  }
+  if (measureJson(field)!.values > FIELD_VALUES_MAX) {
+    throw new InvalidArgumentError(
+      `its field ${shown(name)} has arrays or objects in place of text. Put such data into the field "json"`
+    )
+  }
+
+  return JSON.parse(field.toString())
 }
 
 function headersOf (headers: unknown): RecordHeader[] {

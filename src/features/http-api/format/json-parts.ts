@@ -1,21 +1,8 @@
-/** Checks and splits JSON without changing its bytes. Parsing and printing it would round large numbers. */
-import { isUtf8 } from 'node:buffer'
+/** Splits JSON without changing its bytes. Parsing and printing it would round large numbers. */
+import { isWhitespace } from './json-scanner.js'
 
 const [QUOTE, BACKSLASH, COMMA, COLON] = Buffer.from('"\\,:')
 const [OPEN_ARRAY, CLOSE_ARRAY, OPEN_OBJECT, CLOSE_OBJECT] = Buffer.from('[]{}')
-const WHITESPACE = new Set(Buffer.from(' \t\r\n'))
-
-/** Returns true if the bytes are exactly one JSON value in UTF-8. */
-export function isJson (bytes: Buffer): boolean {
-  try {
-    // Bytes above 127 can only be part of strings, so Latin-1 shows the same structure, and is quicker to decode.
-    JSON.parse(bytes.toString('latin1'))
-  } catch {
-    return false
-  }
-
-  return isUtf8(bytes)
-}
 
 /** Returns true if the bytes begin like an array. */
 export function isArray (bytes: Buffer): boolean {
@@ -81,10 +68,10 @@ function endOfString (bytes: Buffer, start: number): number {
 function trimmed (bytes: Buffer): Buffer {
   let start = 0
   let end = bytes.length
-  while (start < end && WHITESPACE.has(bytes[start]!)) {
+  while (start < end && isWhitespace(bytes[start])) {
     start++
   }
-  while (start < end && WHITESPACE.has(bytes[end - 1]!)) {
+  while (start < end && isWhitespace(bytes[end - 1])) {
     end--
   }
 

@@ -4,10 +4,10 @@
  */
 import { decodeRecord, encodeRecord, fromText, toText } from '../../../chain/index.js'
 import { isMediaType, JSON_TYPE } from '../../../chain/records/media-type.js'
-import { hasHeader } from '../../../chain/records/records.js'
+import { hasHeader, headersOfRecord, isTombstone } from '../../../chain/records/records.js'
 import { STATE_HEADER } from '../../../chain/records/state-header.js'
 import { isExpiryTime } from '../format/expiry-time.js'
-import type { Height, RecordHeader, Timestamp } from '../../../chain/index.js'
+import type { Height, Timestamp } from '../../../chain/index.js'
 import type { StreamRecord } from '../../../client/read/stream-record.js'
 import type { ProducerHeaders } from '../write/write-headers.js'
 
@@ -17,6 +17,8 @@ export const PRODUCER_HEADER = 'catenary-producer'
 export const NO_VALUE = fromText('null')
 /** A read renews a TTL at most once in this part of it, so every TTL is extended by the same part. */
 const TTL_SLACK = 1 / 8
+/** A state has about 2 KiB with the longest media type and `Stream-Seq`. */
+const STATE_BYTES_MAX = 64 * 1024
 const WHOLE_NUMBER = /^\d{1,16}$/
 
 /** What each request of a key takes over from the previous one, or changes. */
@@ -96,13 +98,12 @@ export function stateIn ({ data, height, timestamp }: StreamRecord): KeyState | 
   if (!hasHeader(data, STATE_HEADER)) {
     return undefined
   }
-  const { headers, value } = decodeRecord(data)
-  const next = parseState(new URLSearchParams(textIn(headers, STATE_HEADER)), textIn(headers, PRODUCER_HEADER))
+  const next = parseState(new URLSearchParams(textIn(data, STATE_HEADER)), textIn(data, PRODUCER_HEADER))
   const state = next && placedState(next, height, timestamp)
   const isPossible = state != null && state.created >= 0 && state.created <= state.previousEnd &&
     state.previousEnd <= height
 
-  return isPossible && value != null ? state : undefined
+  return isPossible && !isTombstone(data) ? state : undefined
 }
 
 /** Returns true for a record that a request without values has written. Readers don't get it. */
@@ -129,10 +130,16 @@ export function needsRenewal ({ ttlSeconds, writtenMs }: KeyState, nowMs: number
   return ttlSeconds != null && nowMs > writtenMs + ttlSeconds * 1000 * TTL_SLACK
 }
 
-function textIn (headers: readonly RecordHeader[], wanted: string): string {
-  const value = headers.findLast(({ name }) => name === wanted)?.value
+/** Returns the value of a record's last header with a name. One that is longer than any state counts as empty. */
+function textIn (data: Uint8Array, wanted: string): string {
+  let value: Uint8Array | undefined
+  for (const header of headersOfRecord(data)) {
+    if (header.name === wanted) {
+      value = header.value
+    }
+  }
 
-  return value == null ? '' : toText(value)
+  return value == null || value.length > STATE_BYTES_MAX ? '' : toText(value)
 }
 
 function parseState (fields: URLSearchParams, producerName: string): NextState | undefined {

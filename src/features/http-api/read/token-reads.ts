@@ -3,7 +3,6 @@ import { ANONYMOUS } from '../../../access/users.js'
 import { RecordNotFoundError, ErasedError } from '../../../base/errors.js'
 import { concat, encodeProof, parseToken } from '../../../chain/index.js'
 import { JSON_TYPE } from '../../../chain/records/media-type.js'
-import { recordIn } from '../format/body-format.js'
 import { encodeEnvelope } from '../format/envelope.js'
 import { statusOf } from '../problem.js'
 import { reserveRead } from './page-reader.js'
@@ -26,11 +25,7 @@ export class TokenReads {
   }
 
   async record (call: Call): Promise<void> {
-    await this.#send(
-      call,
-      JSON_TYPE,
-      async (block, { settings }) => concat(encodeEnvelope(block, recordIn(block, settings)))
-    )
+    await this.#send(call, JSON_TYPE, async (block, { settings }) => concat(encodeEnvelope(block, settings)))
   }
 
   async proof (call: Call): Promise<void> {

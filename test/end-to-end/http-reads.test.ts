@@ -63,6 +63,18 @@ describe('reads over HTTP', () => {
     )
   }
 
+  it('name the charset of text in UTF-8, unless all of it is ASCII', async () => {
+    const [stream, path] = await create({ mediaType: 'text/plain' })
+    const typeOf = async (query: string): Promise<unknown> => (await http.get(path + query)).headers['content-type']
+    await stream.append(['a', Uint8Array.of(0xe9), 'é'])
+    const queries = ['?limit=1', '', '?from=2', '?from=2&offset=-1&live=long-poll']
+    const ofSmall = await Promise.all(queries.map(typeOf))
+    await appendLarge(stream, 12)
+    const named = 'text/plain; charset=utf-8'
+
+    expect([...ofSmall, await typeOf('?from=3')]).to.deep.equal(['text/plain', 'text/plain', named, named, named])
+  })
+
   for (const query of ['', '?limit=5', '?key=ada', '?key=ada&last=1']) {
     it(`find a key that is replaced and compacted after they have begun, with the query "${query}"`, async () => {
       const [stream, path] = await create({ compact: true })

@@ -7,8 +7,9 @@ import { isArray, partsOf } from '../../../src/features/http-api/format/json-par
 import { isJson, measureJson } from '../../../src/features/http-api/format/json-scanner.js'
 import { formatOffset } from '../../../src/features/http-api/format/offset.js'
 import { parseOffset } from '../../../src/features/http-api/format/parse-offset.js'
-import { HttpError } from '../../../src/features/http-api/problem.js'
+import { HttpError, problemOf } from '../../../src/features/http-api/problem.js'
 import { checkOrigin, isKnownHost } from '../../../src/features/http-api/server/browser-checks.js'
+import { checkText } from '../../../src/features/http-api/write/body-encoding.js'
 import { someId } from '../../protocols/world.js'
 
 /** Returns the status of a check's error, or 200. */
@@ -163,6 +164,35 @@ describe('the envelope of a record', () => {
     for (const text of invalid) {
       expect(() => decodeEnvelope(Buffer.from(text)), text).to.throw(InvalidArgumentError)
     }
+  })
+})
+
+describe('a body of text', () => {
+  it('must have whole characters of UTF-8, or the same bytes in its charset', () => {
+    const text = Buffer.from('北京')
+    const bodies: Array<[status: number, body: Buffer, charset?: string]> = [
+      [200, text],
+      [200, text, 'UTF8'],
+      [200, Buffer.from('ascii'), 'ISO-8859-1'],
+      [400, text.subarray(0, 4), 'utf-8'],
+      [400, text.subarray(4)],
+      [400, Buffer.from('é', 'latin1')],
+      [415, Buffer.from('é', 'latin1'), 'ISO-8859-1'],
+      [415, Buffer.from('Ã©', 'latin1'), 'ISO-8859-1'],
+      [415, Buffer.from('a', 'utf16le'), 'utf-16le'],
+      [415, Buffer.from('\uFEFFa', 'utf16le')],
+      [415, text, 'unknown']
+    ]
+    const statuses = bodies.map(([, body, charset]) => {
+      try {
+        checkText(body, charset)
+        return 200
+      } catch (err) {
+        return problemOf(err).status
+      }
+    })
+
+    expect(statuses).to.deep.equal(bodies.map(([status]) => status))
   })
 })
 

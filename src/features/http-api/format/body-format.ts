@@ -1,6 +1,7 @@
 /** Turns records into the bodies of responses, and into server-sent events. */
+import { isAscii, isUtf8 } from 'node:buffer'
 import { concat } from '../../../chain/index.js'
-import { JSON_TYPE } from '../../../chain/records/media-type.js'
+import { isTextType, JSON_TYPE } from '../../../chain/records/media-type.js'
 import { hasOnlyState } from '../keys/key-state.js'
 import { bufferOf, encodeEnvelope } from './envelope.js'
 import { dataLinesOf } from './event-data.js'
@@ -31,9 +32,24 @@ export class BodyFormat {
   constructor (settings: Settings, hasEnvelopes: boolean) {
     this.mediaType = mediaTypeOf(settings, hasEnvelopes)
     this.punctuation = this.mediaType === JSON_TYPE ? JSON_PUNCTUATION : NO_PUNCTUATION
-    this.needsBase64 = this.mediaType !== JSON_TYPE && !this.mediaType.startsWith('text/')
+    this.needsBase64 = this.mediaType !== JSON_TYPE && !isTextType(this.mediaType)
     this.hasEnvelopes = hasEnvelopes
     this.#settings = settings
+  }
+
+  /**
+   * Returns the `Content-Type` of a body. Clients take text without a charset for Latin-1, so UTF-8 is named. Text in
+   * ASCII needs no charset, and the protocol's suite expects the bare type for it.
+   *
+   * @param isWhole - false if further parts will follow
+   */
+  contentTypeOf (parts: readonly Uint8Array[], isWhole: boolean): string {
+    if (!isTextType(this.mediaType) || (isWhole && parts.every(part => isAscii(part)))) {
+      return this.mediaType
+    }
+
+    // The library and Kafka's clients can write any bytes.
+    return parts.every(part => isUtf8(part)) ? `${this.mediaType}; charset=utf-8` : this.mediaType
   }
 
   /** Returns records with the separators between them, but without the body's opening and closing. */

@@ -53,20 +53,21 @@ export class ReadResponse {
     const { read, format } = this.#options
     const { reply } = read.call
     const { opening, separator, closing } = format.punctuation
-    const headers = { 'content-type': format.mediaType, ...this.#headersAt(last) }
+    const position = this.#headersAt(last)
     let isEmpty = true
     for await (const delivery of deliveries) {
       if (delivery.end >= last.end && reply.status == null) {
-        await read.inTurn(bytesOf(delivery), async () => await this.#sendTagged(headers, this.#bodyOf(delivery)))
+        await read.inTurn(bytesOf(delivery), async () => await this.#sendTagged(position, this.#bodyOf(delivery)))
         return
       }
       await read.inTurn(bytesOf(delivery), async () => {
+        const pages = this.#encode(delivery).filter(({ length }) => length > 0)
         const parts: Uint8Array[] = []
         if (reply.status == null) {
-          reply.begin(200, headers)
+          reply.begin(200, { 'content-type': format.contentTypeOf(pages, false), ...position })
           parts.push(opening)
         }
-        for (const encoded of this.#encode(delivery).filter(({ length }) => length > 0)) {
+        for (const encoded of pages) {
           parts.push(...isEmpty ? [encoded] : [separator, encoded])
           isEmpty = false
         }
@@ -92,8 +93,11 @@ export class ReadResponse {
         last = delivery
         if (hasRecords(delivery)) {
           const first = firstOf(delivery, limit)
-          const headers = { 'content-type': format.mediaType, ...this.#liveHeadersAt(first) }
-          await read.inTurn(bytesOf(first), async () => await reply.send(200, headers, this.#bodyOf(first)))
+          await read.inTurn(bytesOf(first), async () => {
+            const body = this.#bodyOf(first)
+            const headers = { 'content-type': format.contentTypeOf([body], true), ...this.#liveHeadersAt(first) }
+            await reply.send(200, headers, body)
+          })
           return
         }
       }
@@ -177,8 +181,9 @@ export class ReadResponse {
   }
 
   /** The tag is a hash of the response, so it changes with an erasure or a compaction. */
-  async #sendTagged (headers: ResponseHeaders, body: Buffer): Promise<void> {
-    const { call } = this.#options.read
+  async #sendTagged (position: ResponseHeaders, body: Buffer): Promise<void> {
+    const { read: { call }, format } = this.#options
+    const headers = { 'content-type': format.contentTypeOf([body], true), ...position }
     const hash = createHash('sha256').update(JSON.stringify(headers)).update(body).digest('base64url')
     const etag = `"${hash.slice(0, ETAG_CHARACTERS)}"`
     if (headerOf(call, 'if-none-match')?.includes(etag) === true) {

@@ -1,6 +1,7 @@
 /** The headers of a request that changes something. */
 import { isUtf8 } from 'node:buffer'
 import { hash } from 'node:crypto'
+import { MIMEType } from 'node:util'
 import { InvalidArgumentError } from '../../../base/errors.js'
 import { shown } from '../../../base/options.js'
 import { isMediaType } from '../../../chain/records/media-type.js'
@@ -27,6 +28,8 @@ export interface ProducerHeaders {
 export interface WriteHeaders {
   /** the body's media type, without its parameters */
   readonly mediaType?: string | undefined
+  /** the parameter `charset` of that type */
+  readonly charset?: string | undefined
   /** the value of `Idempotency-Key` */
   readonly id?: string | undefined
   /** the offset in `If-Match` */
@@ -58,7 +61,7 @@ export function writeHeadersOf (call: Call): WriteHeaders {
   }
   const closes = headerOf(call, 'stream-closed')?.toLowerCase() === 'true'
 
-  return { mediaType: mediaTypeIn(call), id, expected, closes, producer, seq, ...expiryIn(call) }
+  return { ...contentTypeIn(call), id, expected, closes, producer, seq, ...expiryIn(call) }
 }
 
 /** Returns a short hash of some texts, for a header that belongs to all of them. */
@@ -84,17 +87,18 @@ function expiryIn (call: Call): Pick<WriteHeaders, 'ttlSeconds' | 'expiresAt'> {
   return { ttlSeconds: ttl == null ? undefined : Number(ttl), expiresAt }
 }
 
-function mediaTypeIn (call: Call): string | undefined {
+function contentTypeIn (call: Call): Pick<WriteHeaders, 'mediaType' | 'charset'> {
   const given = headerOf(call, 'content-type')
   const type = given?.split(';')[0]!.trim().toLowerCase()
   if (type == null || type === '') {
-    return undefined
+    return {}
   }
   if (!isMediaType(type)) {
     throw new InvalidArgumentError(`The Content-Type ${shown(given)} is not a media type, such as application/json`)
   }
+  const parameters = given!.includes(';') ? new MIMEType(given!.replace(/^[^;]*/, () => type)).params : undefined
 
-  return type
+  return { mediaType: type, charset: parameters?.get('charset') ?? undefined }
 }
 
 function idOf (call: Call): string | undefined {

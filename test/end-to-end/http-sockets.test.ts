@@ -186,6 +186,25 @@ describe('the HTTP API of a real node', () => {
     ])
   })
 
+  it('answers HTTP/1.0 with a length, and refuses a response that is too long to have one', async () => {
+    const stream = await operator.createStream('long', { mediaType: 'text/plain' })
+    for (let count = 0; count < 3; count++) {
+      await stream.append('x'.repeat(900_000))
+    }
+    const responseTo = async (query: string): Promise<string> => {
+      const socket = await http.connect()
+      socket.write(
+        `GET /v1/stream/long${query} HTTP/1.0\r\nHost: localhost\r\nAuthorization: ${
+          billing()['authorization']
+        }\r\n\r\n`
+      )
+      return (await buffer(socket)).toString('latin1', 0, 2_000)
+    }
+
+    expect(await responseTo('?limit=1')).to.match(/^HTTP\/1.1 200 .*content-length: 900000/s)
+    expect(await responseTo('')).to.match(/^HTTP\/1.1 400 .*proxy_http_version/s)
+  })
+
   it('cuts off a response that waits for its client when an erasure becomes due, but no response of another stream', async () => {
     const [erased, other] = await Promise.all(['erased', 'other'].map(async name => {
       const stream = await operator.createStream(name, { content: 'records' })

@@ -1,13 +1,14 @@
 /** Sends records in one of the protocol's three ways: up to the end, as a long poll, or as server-sent events. */
 import { createHash } from 'node:crypto'
 import { AnySignal } from '../../../base/abort.js'
-import { ClosedError } from '../../../base/errors.js'
+import { ClosedError, InvalidArgumentError } from '../../../base/errors.js'
 import { headerOf } from '../call.js'
 import { formatOffset } from '../format/offset.js'
 import { statusOf } from '../problem.js'
 import { hasRecords } from './page.js'
 import { positionHeaders } from './partition-end.js'
 import type { Clock } from '../../../base/clock.js'
+import type { Call } from '../call.js'
 import type { BodyFormat } from '../format/body-format.js'
 import type { Offset } from '../format/offset.js'
 import type { ResponseHeaders } from '../problem.js'
@@ -60,6 +61,7 @@ export class ReadResponse {
         await read.inTurn(bytesOf(delivery), async () => await this.#sendTagged(position, this.#bodyOf(delivery)))
         return
       }
+      demandChunks(read.call)
       await read.inTurn(bytesOf(delivery), async () => {
         const pages = this.#encode(delivery).filter(({ length }) => length > 0)
         const parts: Uint8Array[] = []
@@ -227,6 +229,20 @@ export class ReadResponse {
     const interval = Math.floor((clock.nowMicros() / 1000 - CURSORS_BEGAN_MS) / CURSOR_INTERVAL_MS)
 
     return String(Math.max(interval, /^\d{1,15}$/.test(cursor) ? Number(cursor) + 1 : 0))
+  }
+}
+
+/**
+ * In HTTP/1.0, a body without a length ends with its connection. If this process were killed, the client would take a
+ * part for the whole, and continue at the offset of the end.
+ *
+ * @throws {InvalidArgumentError} unless the response can have chunks
+ */
+function demandChunks ({ request }: Call): void {
+  if (request.httpVersion !== '1.1') {
+    throw new InvalidArgumentError(
+      "The response has more than 1 MiB, and HTTP/1.0 can't show whether all of it has arrived. Use HTTP/1.1, which nginx does with proxy_http_version 1.1, or read fewer records with the parameter limit"
+    )
   }
 }
 

@@ -75,6 +75,28 @@ describe('reads over HTTP', () => {
     expect([...ofSmall, await typeOf('?from=3')]).to.deep.equal(['text/plain', 'text/plain', named, named, named])
   })
 
+  it("take a time without an offset as UTC, whatever the node's zone is", async () => {
+    const [stream, path] = await create()
+    const { timestamp } = await stream.append('1')
+    const [from, until] = [-1, 1].map(hours =>
+      new Date(timestamp / 1000 + hours * 3_600_000).toISOString().slice(0, 16)
+    )
+    const { TZ } = process.env
+    process.env['TZ'] = 'Asia/Tokyo'
+    try {
+      expect([await textOf(`${path}?from=${from}&until=${until}`), await textOf(`${path}?until=${from}`)])
+        .to.deep.equal(['[1]', '[]'])
+      process.env['TZ'] = 'America/Lima'
+      expect(await textOf(`${path}?from=${from}`)).to.equal('[1]')
+    } finally {
+      if (TZ == null) {
+        delete process.env['TZ']
+      } else {
+        process.env['TZ'] = TZ
+      }
+    }
+  })
+
   for (const query of ['', '?limit=5', '?key=ada', '?key=ada&last=1']) {
     it(`find a key that is replaced and compacted after they have begun, with the query "${query}"`, async () => {
       const [stream, path] = await create({ compact: true })

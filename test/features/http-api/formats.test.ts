@@ -7,6 +7,7 @@ import { isArray, partsOf } from '../../../src/features/http-api/format/json-par
 import { isJson, measureJson } from '../../../src/features/http-api/format/json-scanner.js'
 import { formatOffset } from '../../../src/features/http-api/format/offset.js'
 import { parseOffset } from '../../../src/features/http-api/format/parse-offset.js'
+import { withOffset } from '../../../src/features/http-api/format/query-time.js'
 import { HttpError, problemOf } from '../../../src/features/http-api/problem.js'
 import { checkOrigin, isKnownHost } from '../../../src/features/http-api/server/browser-checks.js'
 import { checkText } from '../../../src/features/http-api/write/body-encoding.js'
@@ -193,6 +194,19 @@ describe('a body of text', () => {
     })
 
     expect(statuses).to.deep.equal(bodies.map(([status]) => status))
+  })
+})
+
+describe('a time in a query', () => {
+  it('is in UTC unless it has an offset', () => {
+    const unchanged = ['2030-01-31T12:00z', '2030-01-31T12:00:01.5-02:00', '24h', '2030', 'start']
+
+    expect(['2030-01-31', '2030-01-31 12:00', '2030-01-31T12:00:01.5', ...unchanged].map(withOffset))
+      .to.deep.equal(['2030-01-31T00:00Z', '2030-01-31 12:00Z', '2030-01-31T12:00:01.5Z', ...unchanged])
+  })
+
+  it('is refused if the plus of its offset has become a space', () => {
+    expect(() => withOffset('2030-01-31T12:00 02:00')).to.throw(InvalidArgumentError, '%2B')
   })
 })
 

@@ -4,6 +4,7 @@ import { shown } from '../../../base/options.js'
 import { onlyGiven } from '../../../base/undefined-options.js'
 import { selectionOf } from '../../../client/selection.js'
 import { headerOf, headerParameters, parameterOf } from '../call.js'
+import { withOffset } from '../format/query-time.js'
 import { place } from '../../../client/validators.js'
 import type { From } from '../../../client/validators.js'
 import type { Selection } from '../../../client/selection.js'
@@ -64,8 +65,8 @@ export function readQueryOf (call: Call): ReadQuery {
     isResumed: lastEventId != null,
     cursor: parameterOf(call, 'cursor'),
     selection: selectionIn(call),
-    from,
-    until: until == null ? undefined : positionIn(until),
+    from: from == null ? undefined : withOffset(from),
+    until: until == null ? undefined : positionIn(withOffset(until)),
     last,
     limit
   }

@@ -26,6 +26,7 @@ export interface Envelope {
   readonly height: number
   readonly token: string
   readonly time: string
+  readonly recordTime?: number
   readonly key: string | null
   readonly headers: ReadonlyArray<[string, string | null]>
   readonly json?: unknown

@@ -15,8 +15,8 @@ const FIELD_VALUES_MAX = 1 + 4 * HEADERS_MAX
 /** The headers of a stored record become bytes whenever their text has this many characters. */
 const TEXT_LENGTH_MAX = 64 * 1024
 /** A writer may send back what a read has returned about a record's origin, and it is ignored. */
-const ORIGIN_FIELDS = ['partition', 'height', 'token', 'time', 'recordTime', 'author']
-const FIELDS = ['key', 'headers', 'json', 'value', 'tombstone', ...ORIGIN_FIELDS]
+const ORIGIN_FIELDS = ['partition', 'height', 'token', 'time', 'author']
+const FIELDS = ['key', 'headers', 'json', 'value', 'tombstone', 'recordTime', ...ORIGIN_FIELDS]
 const CLOSE = Buffer.from('}')
 
 export function bufferOf (bytes: Uint8Array): Buffer {
@@ -67,8 +67,17 @@ export function decodeEnvelope (bytes: Buffer): RecordParts {
   if (typeof tombstone !== 'boolean' || [json != null, value != null, tombstone].filter(Boolean).length !== 1) {
     throw new InvalidArgumentError('it needs exactly one of "json", "value" and "tombstone": true')
   }
+  const time = parsed('recordTime')
+  if (time !== null && typeof time !== 'number') {
+    throw new InvalidArgumentError('its recordTime must be a number of milliseconds since 1970, such as 1546300800000')
+  }
 
-  return { key: bytesOf(parsed('key'), 'its key'), headers: headersOf(parsed('headers') ?? []), value: json ?? value }
+  return {
+    key: bytesOf(parsed('key'), 'its key'),
+    headers: headersOf(parsed('headers') ?? []),
+    value: json ?? value,
+    ...time === null ? {} : { time }
+  }
 }
 
 /** Returns the bytes of each field's value. */

@@ -128,6 +128,21 @@ describe('the HTTP API of a real node', () => {
       .to.deep.equal([200, 400])
   })
 
+  it('skips the entries of known proxies, and refuses a login that has reached a proxy without TLS', async function () {
+    needs(this, 'more loopback addresses than 127.0.0.1')
+    const proxy = clientAt(port, PROXY)
+    const over = (protocol: string): RequestHeaders => ({
+      'x-forwarded-for': `192.0.2.5:51234, ${PROXY}`,
+      'x-forwarded-proto': protocol
+    })
+    const anonymous = await proxy.get(PATH, over('http'))
+
+    expect(anonymous.text).to.include('not logged in at 192.0.2.5 may not')
+    expect(anonymous.headers['www-authenticate']).to.not.include('Basic')
+    expect(await statusWith({ ...over('https'), ...billing() }, proxy)).to.equal(200)
+    expect(await statusWith({ ...over('http'), ...billing() }, proxy)).to.equal(403)
+  })
+
   it("closes no connection of a proxy to make room for strangers, and logs the proxy's client", async function () {
     needs(this, 'more loopback addresses than 127.0.0.1')
     const proxy = clientAt(port, PROXY)

@@ -10,6 +10,7 @@ import { parseOffset } from '../../../src/features/http-api/format/parse-offset.
 import { withOffset } from '../../../src/features/http-api/format/query-time.js'
 import { HttpError, problemOf } from '../../../src/features/http-api/problem.js'
 import { checkOrigin, isKnownHost } from '../../../src/features/http-api/server/browser-checks.js'
+import { forwardedClientOf, isForwardedWithoutTls } from '../../../src/features/http-api/server/forwarding.js'
 import { checkText } from '../../../src/features/http-api/write/body-encoding.js'
 import { someId } from '../../protocols/world.js'
 
@@ -264,5 +265,37 @@ describe('a request from a browser', () => {
 
     expect(hosts.map(host => isKnownHost({ host }, ['log.example'])))
       .to.deep.equal([true, true, true, true, false, false, false, false])
+  })
+})
+
+describe('the client of a proxy', () => {
+  const clientOf = (header?: string): string =>
+    forwardedClientOf({ 'x-forwarded-for': header }, host => host.startsWith('10.'))
+
+  it('has the last address that is not a known proxy, without its port', () => {
+    const expected = {
+      '192.0.2.1, 192.0.2.7': '192.0.2.7',
+      '192.0.2.7:51234': '192.0.2.7',
+      '2001:db8::7': '2001:db8::7',
+      '[2001:db8::7]': '2001:db8::7',
+      '[2001:db8::7]:443': '2001:db8::7',
+      'anything, 10.0.0.3, 192.0.2.7,10.0.0.2:80, 10.0.0.1': '192.0.2.7',
+      '10.0.0.2, 10.0.0.1': '10.0.0.2'
+    }
+
+    expect(Object.keys(expected).map(clientOf)).to.deep.equal(Object.values(expected))
+  })
+
+  it('is refused if its entry is no address, whatever precedes that entry', () => {
+    for (const header of [undefined, '', '192.0.2.7,', '192.0.2.7, unknown, 10.0.0.1', '192.0.2:80']) {
+      expect(() => clientOf(header), header).to.throw(InvalidArgumentError)
+    }
+  })
+
+  it('has not used TLS if the first protocol is http', () => {
+    const headers = [undefined, 'https', 'https, http', 'http', 'HTTP, https']
+
+    expect(headers.map(header => isForwardedWithoutTls({ 'x-forwarded-proto': header })))
+      .to.deep.equal([false, false, false, true, true])
   })
 })

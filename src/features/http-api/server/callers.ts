@@ -4,14 +4,13 @@ import { BlockList, isIP } from 'node:net'
 import { ANONYMOUS } from '../../../access/users.js'
 import { addressGroupOf } from '../../../base/address-group.js'
 import { withDeadline } from '../../../base/deadline.js'
-import { InvalidArgumentError } from '../../../base/errors.js'
 import { lruCache } from '../../../base/lru-cache.js'
-import { shown } from '../../../base/options.js'
 import { Turns } from '../../../base/turns.js'
 import { LoginError } from '../../logins/identity.js'
 import { checkLink, LINK_EXPIRED } from '../../logins/signed-link.js'
 import { HttpError } from '../problem.js'
 import { WAIT_MS } from '../runtime.js'
+import { forwardedClientOf, isForwardedWithoutTls } from './forwarding.js'
 import type { IncomingHttpHeaders } from 'node:http'
 import type { Caller } from '../../../access/rights.js'
 import type { RatedClient } from '../../../access/user-quotas.js'
@@ -77,15 +76,9 @@ export class Callers {
     if (!this.isProxy(host)) {
       return { host, isPrivate, isProxied: false }
     }
-    // The client can send this header too, so only the entry that the proxy has added counts.
-    const client = headers['x-forwarded-for']?.toString().split(',').at(-1)!.trim() ?? ''
-    if (isIP(client) === 0) {
-      throw new InvalidArgumentError(
-        `${host} is a proxy, so X-Forwarded-For must end with its client's IP address, and not with ${shown(client)}`
-      )
-    }
+    const client = forwardedClientOf(headers, address => this.isProxy(address))
 
-    return { host: client, isPrivate: true, isProxied: true }
+    return { host: client, isPrivate: !isForwardedWithoutTls(headers), isProxied: true }
   }
 
   /** @throws {HttpError} if the login is wrong; {@link BusyError} if this node can't check it */
@@ -188,13 +181,13 @@ export class Callers {
     )
   }
 
-  #demandPrivate ({ isPrivate, host }: Sender, secret: string): void {
+  #demandPrivate ({ isPrivate, isProxied, host }: Sender, secret: string): void {
     if (!isPrivate) {
       this.#runtime.authenticator.failures.count('HTTP clients that sent a login without TLS', host)
-      throw new HttpError(
-        403,
-        `${secret} needs TLS, because a third party could read it. Use https. An operator enables that with --tls-cert, or names a proxy that ends TLS with --http-api-proxy`
-      )
+      const advice = isProxied
+        ? 'The proxy has sent X-Forwarded-Proto: http'
+        : 'An operator enables that with --tls-cert, or names a proxy that ends TLS with --http-api-proxy'
+      throw new HttpError(403, `${secret} needs TLS, because a third party could read it. Use https. ${advice}`)
     }
   }
 

@@ -124,7 +124,7 @@ export function locationOf (call: Call): string {
   const { request, caller } = call
   const host = headerOf(call, 'host')
   const path = request.url!.split('?')[0]!
-  const isSecure = caller.isProxied || 'encrypted' in request.socket
+  const isSecure = caller.isProxied ? caller.isPrivate : 'encrypted' in request.socket
 
   return host == null ? path : `${isSecure ? 'https' : 'http'}://${host}${path}`
 }

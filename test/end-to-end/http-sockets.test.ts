@@ -143,6 +143,13 @@ describe('the HTTP API of a real node', () => {
     expect(await statusWith({ ...over('http'), ...billing() }, proxy)).to.equal(403)
   })
 
+  it("keeps a proxy's idle connections for longer than a load balancer does", async function () {
+    needs(this, 'more loopback addresses than 127.0.0.1')
+    const answers = [await http.get(PATH), await clientAt(port, PROXY).get(PATH, { 'x-forwarded-for': '192.0.2.5' })]
+
+    expect(answers.map(({ headers }) => headers['keep-alive'])).to.deep.equal(['timeout=70', 'timeout=615'])
+  })
+
   it("closes no connection of a proxy to make room for strangers, and logs the proxy's client", async function () {
     needs(this, 'more loopback addresses than 127.0.0.1')
     const proxy = clientAt(port, PROXY)

@@ -23,7 +23,7 @@ import { checkMethod, REQUEST_HEADERS, routeOf, ROUTES } from './routes.js'
 import { WAIT_MS } from './runtime.js'
 import { checkOrigin, isKnownHost, unknownHostError } from './server/browser-checks.js'
 import { Callers } from './server/callers.js'
-import { HttpConnections, IDLE_MS } from './server/connections.js'
+import { HttpConnections } from './server/connections.js'
 import { Reply } from './server/reply.js'
 import { discardBody } from './server/request-body.js'
 import { Streams } from './streams.js'
@@ -50,8 +50,8 @@ const PREFLIGHT_SECONDS = 600
 const CLIENT_LEFT = 499
 /** the parts of `/v1/ROUTE/NAME`, including the empty one before the first slash */
 const PATH_PARTS_LOGGED = 4
-/** Clients close an idle connection a little before the node would, so that no request gets lost in between. */
-const KEEP_ALIVE = { 'keep-alive': `timeout=${IDLE_MS / 1000 - 5}` }
+/** Clients close an idle connection this much earlier than the node, so that no request gets lost in between. */
+const KEEP_ALIVE_MARGIN_MS = 5_000
 
 export interface HttpOptions extends Pick<NodeOptions, 'httpApiHosts' | 'httpApiOrigins' | 'httpApiProxies'> {
   /** `[host:]port` to listen on */
@@ -153,10 +153,9 @@ export class HttpGateway {
   #connected (socket: Socket, isPrivate: boolean): void {
     const { access, authenticator } = this.#runtime
     const peer = authenticator.certifiedBy(socket)?.peer ?? ANONYMOUS
-    // A proxy that loses a connection takes the node for dead, so strangers must not displace its connections.
-    const isStranger = !this.#callers.isProxy(socket.remoteAddress ?? '') && !access.may(peer, 'describe')
+    const isProxy = this.#callers.isProxy(socket.remoteAddress ?? '')
     this.#server.emit('connection', socket)
-    this.#connections.add(socket, isPrivate, isStranger)
+    this.#connections.add(socket, { isPrivate, isProxy, hasPermission: access.may(peer, 'describe') })
     socket.resume() // The acceptor has paused the socket to look at its first byte.
   }
 
@@ -165,7 +164,7 @@ export class HttpGateway {
     const { req: request } = response
     const reply = new Reply(response, this.#runtime.clock)
     if (response.shouldKeepAlive) {
-      reply.addHeaders(KEEP_ALIVE)
+      reply.addHeaders({ 'keep-alive': `timeout=${(connection.idleMs - KEEP_ALIVE_MARGIN_MS) / 1000}` })
     }
     let sender: Sender | undefined
     try {

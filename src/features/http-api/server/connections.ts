@@ -9,10 +9,12 @@ export const HTTP_CONNECTIONS_MAX = 10_000
 /** the maximum number of connections on which no client with any permission has sent a request */
 export const HTTP_STRANGERS_MAX = 512
 /**
- * How long a connection may take to send the headers of its next request, in ms. Load balancers usually keep an idle
+ * How long a connection may take to send the headers of its next request, in ms. Most load balancers keep an idle
  * connection for 60 s, and would lose a request if the node closed that connection first.
  */
 export const IDLE_MS = 75_000
+/** the same time for a known proxy. Google Cloud's load balancer keeps an idle connection for 600 s */
+export const PROXY_IDLE_MS = 620_000
 /** the maximum number of requests that a client may send ahead of their responses */
 export const PIPELINED_MAX = 32
 /** The operating system tests a connection after this much silence, so that vanished readers are noticed, in ms. */
@@ -26,6 +28,14 @@ export interface HttpConnection {
   readonly isPrivate: boolean
   /** when it was opened, by the monotonic clock */
   readonly openedMs: number
+  /** how long it stays open without a request, in ms */
+  readonly idleMs: number
+}
+
+export interface ConnectionKind extends Pick<HttpConnection, 'isPrivate'> {
+  readonly isProxy: boolean
+  /** true if the connection's client has a permission without a login */
+  readonly hasPermission: boolean
 }
 
 interface OpenConnection extends HttpConnection {
@@ -48,11 +58,12 @@ export class HttpConnections {
     return this.#all.size
   }
 
-  /** @param isStranger - true if the connection's client has no permission unless it logs in */
-  add (socket: Socket, isPrivate: boolean, isStranger: boolean): void {
+  add (socket: Socket, { isPrivate, isProxy, hasPermission }: ConnectionKind): void {
     const host = socket.remoteAddress ?? ''
     const openedMs = this.#clock.nowMs()
-    const connection = { socket, host, isPrivate, openedMs, requests: [], stopIdleTimer: this.#closeWhenIdle(socket) }
+    const idleMs = isProxy ? PROXY_IDLE_MS : IDLE_MS
+    const stopIdleTimer = this.#closeWhenIdle({ socket, idleMs })
+    const connection = { socket, host, isPrivate, openedMs, idleMs, requests: [], stopIdleTimer }
     this.#bySocket.set(socket, connection)
     socket.setNoDelay(true)
     socket.setKeepAlive(true, KEEPALIVE_MS)
@@ -62,7 +73,8 @@ export class HttpConnections {
       this.#all.delete(socket)
       this.#strangers.delete(socket)
     })
-    if (isStranger) {
+    // A proxy that loses a connection takes the node for dead, so strangers must not displace its connections.
+    if (!isProxy && !hasPermission) {
       this.#evict(this.#strangers.add(socket, addressGroupOf(host)))
     }
     this.#evict(this.#all.add(socket, addressGroupOf(host)))
@@ -115,12 +127,12 @@ export class HttpConnections {
       requests.shift()
     }
     if (!socket.destroyed) {
-      connection.stopIdleTimer = this.#closeWhenIdle(socket)
+      connection.stopIdleTimer = this.#closeWhenIdle(connection)
     }
   }
 
-  #closeWhenIdle (socket: Socket): () => void {
-    return this.#clock.after(IDLE_MS, () => socket.destroy())
+  #closeWhenIdle ({ socket, idleMs }: Pick<HttpConnection, 'socket' | 'idleMs'>): () => void {
+    return this.#clock.after(idleMs, () => socket.destroy())
   }
 
   #evict (socket: Socket | undefined): void {

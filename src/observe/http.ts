@@ -244,11 +244,11 @@ interface StopQuery {
 }
 
 /**
- * Parses the query of `/can-stop`; undefined if it is invalid. A typo must not go unnoticed: a monitor that reserves by
- * mistake keeps all other nodes from stopping.
+ * Parses the query of `/can-stop`; undefined if it is invalid. A typo must not go unnoticed: two nodes whose scripts
+ * fail to reserve can stop together.
  */
 function parseStopQuery (query: URLSearchParams): StopQuery | undefined {
-  const { wait = '0', reserve = 'true', ...unknown } = Object.fromEntries(query)
+  const { wait = '0', reserve = 'false', ...unknown } = Object.fromEntries(query)
 
   return Number(wait) >= 0 && ['true', 'false'].includes(reserve) && Object.keys(unknown).length === 0
     ? { waitMs: Math.min(Number(wait), WAIT_S_MAX) * 1000, reserve: reserve === 'true' }

@@ -88,7 +88,7 @@ export class CellMachine {
   }
 
   /** Waits until a health check passes. */
-  async until (path: '/readyz' | '/can-stop'): Promise<void> {
+  async until (path: '/readyz' | '/can-stop?reserve=true'): Promise<void> {
     await eventually(`${path} of ${this.name} passes`, async () => (await this.get(path)).status === 200, START_MS)
   }
 

@@ -114,8 +114,8 @@ describe('a node whose cells are processes', () => {
   })
 
   it('reserves the right to stop once for all cells', async () => {
-    await machine.until('/can-stop')
-    await machine.until('/can-stop')
+    await machine.until('/can-stop?reserve=true')
+    await machine.until('/can-stop?reserve=true')
 
     expect(await client.cluster.stopObstacles('node-1'))
       .to.deep.equal([{ reason: 'reserved', stream: '', number: 0, nodes: [machine.process.peerId] }])

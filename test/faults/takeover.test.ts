@@ -118,7 +118,7 @@ describe('a node that joins under the name of a member', () => {
           node === 'bob' && message.startsWith('took over from') && message.includes(lost)
         )
     )
-    await eventually('the next one can stop', async () => await probe('eve', '/can-stop?reserve=false') === 'ok\n')
+    await eventually('the next one can stop', async () => await probe('eve', '/can-stop') === 'ok\n')
   })
 
   it('stays unready if only that member had some data, which it keeps, with its name, when it returns', async () => {

@@ -11,6 +11,7 @@ describe('health and metrics over HTTP', () => {
   let reasons: string[]
   let against: string[]
   let asked: number
+  let reserved: boolean[]
   /** what `/readyz` waits for */
   let held: Promise<void> | undefined
   let endpoint: HttpEndpoint
@@ -19,6 +20,7 @@ describe('health and metrics over HTTP', () => {
     reasons = []
     against = []
     asked = 0
+    reserved = []
     held = undefined
     endpoint = new HttpEndpoint({
       ...parseHttpAddress('0'),
@@ -27,7 +29,10 @@ describe('health and metrics over HTTP', () => {
         await held
         return reasons
       },
-      unstoppable: () => against,
+      unstoppable: reserve => {
+        reserved.push(reserve)
+        return against
+      },
       metrics: {
         read: async accept => ({ contentType: accept?.includes('y') === true ? 'text/y' : 'text/x', text: 'a 1\n' })
       }
@@ -72,6 +77,14 @@ describe('health and metrics over HTTP', () => {
     expect(await get('/can-stop?wait=0')).to.include({ status: 503 })
     against = []
     expect(await waiting, 'once nothing speaks against it').to.include({ status: 200 })
+  })
+
+  it('reserve the right to stop only on request', async () => {
+    for (const query of ['', '?wait=1', '?reserve=false', '?reserve=true']) {
+      await get(`/can-stop${query}`)
+    }
+
+    expect(reserved).to.deep.equal([false, false, false, true])
   })
 
   it('reject a query that would reserve the right to stop, or not wait, by mistake', async () => {

@@ -83,7 +83,7 @@ class CellScenario implements Changing {
   async resize (count: number): Promise<void> {
     for (const machine of machines) {
       await this.#note(`restart with ${count} cells`, machine.name, async () => {
-        await machine.until('/can-stop')
+        await machine.until('/can-stop?reserve=true')
         await this.start(machine, count)
       })
     }

@@ -29,6 +29,12 @@ const LAST_WORD_TIMEOUT_MS = 1_000
 const NODES_MAX = 1_000
 /** etcd's answer to a name and password while authentication is disabled */
 const NO_AUTHENTICATION = 'authentication is not enabled'
+/** etcd's answer to a client certificate with a common name while authentication is enabled */
+const COMMON_NAME = 'CommonName of client'
+const COMMON_NAME_ADVICE =
+  "With authentication, etcd's HTTP gateway refuses a client certificate that has a common name. Use one without a CN, and log in with CATENARY_ETCD_USER"
+/** The log gets this many characters of an error, which may be a proxy's whole page. */
+const REASON_LENGTH_MAX = 200
 
 /** PEM files for an etcd with TLS. They are read for each connection, so that they can be renewed while a node runs. */
 export interface EtcdTlsOptions {
@@ -187,7 +193,7 @@ class Etcd {
     this.#credentials = credentials
   }
 
-  /** Sends a request to the hosts in turn until one answers. @throws etcd's error, or the reason why no host answers */
+  /** Sends a request to the hosts in turn until one carries it out. @throws an error with the reason of each host */
   async ask<T> (path: string, question: object, signal: AbortSignal): Promise<T> {
     try {
       return await this.#askOne<T>(path, question, signal)
@@ -221,10 +227,10 @@ class Etcd {
       try {
         return await withTimeout(systemClock, ASK_TIMEOUT_MS, signal, async signal => {
           const { status, body } = await this.#post(`${host}/v3/${path}`, JSON.stringify(question), signal)
-          const answer = parsed<T & { readonly error?: string }>(body)
           if (status !== 200) {
-            throw new Refusal(`${host} refuses ${path}: ${answer?.error ?? status}`)
+            throw new Refusal(`${host} refuses ${path} with the status ${status}: ${reasonIn(body)}`)
           }
+          const answer = parsed<T>(body)
           if (answer == null) {
             throw new Error('the answer is not JSON: is it an etcd?')
           }
@@ -233,8 +239,10 @@ class Etcd {
         })
       } catch (err) {
         signal.throwIfAborted()
+        // Even a status below 500 may only concern this host: newer versions use one for a learner.
         if (err instanceof Refusal) {
-          throw err
+          failures.push(err)
+          continue
         }
         // the error for a host with several addresses has no message of its own
         const { message, code, reason } = err as NodeJS.ErrnoException & { /** of OpenSSL */ readonly reason?: string }
@@ -243,8 +251,12 @@ class Etcd {
         )
       }
     }
+    const reasons = failures.map(({ message }) => message).join('; ')
+    if (failures.some(failure => failure instanceof Refusal)) {
+      throw new Refusal(reasons.includes(COMMON_NAME) ? `${reasons}. ${COMMON_NAME_ADVICE}` : reasons)
+    }
 
-    throw new UnreachableError('etcd', failures.map(({ message }) => message).join('; '), { cause: failures[0] })
+    throw new UnreachableError('etcd', reasons, { cause: failures[0] })
   }
 
   async #post (
@@ -294,6 +306,15 @@ function parsed<T> (text: string): T | undefined {
     // a proxy's page, or an incomplete answer
     return undefined
   }
+}
+
+/** Returns the reason in the body of an error. Some errors are plain text, and some have their message in `error`. */
+function reasonIn (body: string): string {
+  const answer = parsed<{ readonly message?: unknown, readonly error?: { readonly message?: unknown } } | null>(body)
+  const message = answer?.message ?? answer?.error?.message ?? answer?.error
+  const reason = typeof message === 'string' ? message : body
+
+  return reason.slice(0, REASON_LENGTH_MAX).replaceAll(/\s+/g, ' ').trim()
 }
 
 /** An error that etcd returned. */

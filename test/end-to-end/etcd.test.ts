@@ -1,6 +1,7 @@
 import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
+import { request } from 'node:https'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
@@ -13,6 +14,7 @@ import { somePeer } from '../protocols/world.js'
 import { giveUpSignal } from '../patience.js'
 import { needs } from '../needs.js'
 import type { ChildProcess } from 'node:child_process'
+import type { IncomingMessage } from 'node:http'
 import type { EtcdTlsOptions } from '../../src/bootstrap/etcd.js'
 import type { PeerSource } from '../../src/bootstrap/peer-source.js'
 
@@ -273,6 +275,25 @@ describe('nodes by etcd', function () {
       .matches(/certificate/)
     expect(await look(openTls({ ca: file('ca.pem') })).catch((err: unknown) => err)).to.be.instanceOf(Error).with
       .property('message').that.matches(/certificate/)
+  })
+
+  it('report that etcd refuses a certificate with a common name once it requires a user', async () => {
+    const tls = { ca: join(folder, 'ca.pem'), cert: join(folder, 'etcd.pem'), key: join(folder, 'etcd.key') }
+    const files = { ca: await readFile(tls.ca), cert: await readFile(tls.cert), key: await readFile(tls.key) }
+    const steps = {
+      'user/add': { name: 'root', password: 'secret' },
+      'user/grant': { user: 'root', role: 'root' },
+      enable: {}
+    }
+    for (const [path, question] of Object.entries(steps)) {
+      const sent = request(`https://127.0.0.1:${port}/v3/auth/${path}`, { method: 'POST', ...files })
+      const [response] = await once(sent.end(JSON.stringify(question)), 'response') as [IncomingMessage]
+      expect(response.resume().statusCode, path).to.equal(200)
+    }
+    const options = { log: partLogger('test'), credentials: 'root:secret', tls }
+    const source = etcdSource(`etcd:https://127.0.0.1:${port}/catenary/orders`, options)
+
+    expect(await look(source).catch((err: unknown) => err)).to.have.property('message').that.includes('without a CN')
   })
 
   it('need a URL with a prefix, and never log its password', () => {

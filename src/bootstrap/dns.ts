@@ -2,11 +2,12 @@
  * Finds nodes by DNS, as Kubernetes serves them for a headless service: `dns:NAME[:PORT]`, or
  * `dns://SERVER[:PORT]/NAME[:PORT]` for a certain server. The SRV records of `_catenary._tcp.NAME` contain hosts and
  * ports; without them the addresses of the name itself are used. Names are fully qualified: no search domain is added.
- * Each search queries DNS again.
+ * Each search queries DNS again, and only fails if it finds no address.
  */
 import { Resolver } from 'node:dns/promises'
 import { onAbort } from '../base/abort.js'
 import { InvalidArgumentError } from '../base/errors.js'
+import type { SrvRecord } from 'node:dns'
 import type { PeerSource } from './peer-source.js'
 
 const SERVICE = '_catenary._tcp'
@@ -42,17 +43,24 @@ export function dnsSource (text: string): PeerSource {
         resolver.cancel()
       })
       try {
-        const services = await found([resolver.resolveSrv(`${SERVICE}.${name}`)])
-        const places: HostPort[] = services.length === 0
-          ? [{ host: name, port: Number(port) }]
-          : services.map(service => ({ host: `${service.name.replace(/\.$/, '')}.`, port: service.port }))
+        const services = resolver.resolveSrv(`${SERVICE}.${name}`)
+        const places = await services.then(records => records.map(placeOf), () => [])
+        if (places.length > 0) {
+          return await found(places.map(async place => await addressesOf(resolver, place)))
+        }
+        // Some servers fail for SRV records, but have the name's addresses. The failure counts if they have none.
+        const own = signal.aborted ? [] : [addressesOf(resolver, { host: name, port: Number(port) })]
 
-        return (await Promise.all(places.map(async place => await addressesOf(resolver, place)))).flat()
+        return await found([services.then((): string[] => []), ...own])
       } finally {
         stop()
       }
     }
   }
+}
+
+function placeOf ({ name, port }: SrvRecord): HostPort {
+  return { host: `${name.replace(/\.$/, '')}.`, port }
 }
 
 async function addressesOf (resolver: Resolver, { host, port }: HostPort): Promise<string[]> {

@@ -7,6 +7,7 @@ import { dnsSource } from '../../src/bootstrap/dns.js'
 import { giveUpSignal } from '../patience.js'
 
 const { Packet } = DNS
+const SERVFAIL = 2
 const SERVICE = 'catenary.default.svc.cluster.local'
 
 type Records = Record<string, Array<Partial<DNS.Packet.Resource> & Record<string, unknown>>>
@@ -54,6 +55,8 @@ Resource.SRV.encode = ({ priority, weight, port, target }, writer) => {
 describe('nodes found by DNS', () => {
   let records: Records
   let asked: string[]
+  /** matches the questions that get SERVFAIL */
+  let failing: RegExp | undefined
   let server: DNS.UDPServer
   let at: string
   const look = async (text: string): Promise<readonly string[]> => await dnsSource(text).look(giveUpSignal())
@@ -67,6 +70,10 @@ describe('nodes found by DNS', () => {
       response.answers = (records[`${type} ${question!.name}`] ?? []).map(record =>
         ({ name: question!.name, class: Packet.CLASS.IN, ttl: 30, ...record }) as DNS.Packet.Resource
       )
+      if (failing?.test(asked.at(-1)!) === true) {
+        Object.assign(response.header, { rcode: SERVFAIL })
+        response.answers = []
+      }
       void send(response)
     })
     await server.listen(0, '127.0.0.1')
@@ -75,6 +82,7 @@ describe('nodes found by DNS', () => {
 
   beforeEach(() => {
     asked = []
+    failing = undefined
   })
 
   after(async () => {
@@ -104,6 +112,19 @@ describe('nodes found by DNS', () => {
       '/ip4/10.0.0.2/tcp/5000'
     ])
     expect(await look(`dns://${at}/none.example`)).to.deep.equal([])
+  })
+
+  it('have the addresses that resolve if other queries fail, and otherwise report the failure', async () => {
+    const outcome = async (questions: RegExp): Promise<unknown> => {
+      failing = questions
+      return await look(`dns://${at}/${SERVICE}`).catch((err: unknown) => (err as NodeJS.ErrnoException).code)
+    }
+    records = podsAt('10.0.0.1', '10.0.0.2')
+    expect([await outcome(/pod-0/), await outcome(/pod-/), await outcome(/^SRV/)])
+      .to.deep.equal([['/ip4/10.0.0.2/tcp/4101'], 'ESERVFAIL', 'ESERVFAIL'])
+
+    records[`A ${SERVICE}`] = [{ type: Packet.TYPE.A, address: '10.0.0.3' }]
+    expect(await outcome(/^SRV/)).to.deep.equal(['/ip4/10.0.0.3/tcp/4001'])
   })
 
   it('are awaited no longer than requested when DNS is silent', async () => {

@@ -3,11 +3,12 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { generateKeyPair } from '@libp2p/crypto/keys'
 import { expect } from 'chai'
-import { hashToId } from '../../src/chain/index.js'
+import { hashToId, PEERS_MAX } from '../../src/chain/index.js'
 import { freePorts } from '../../src/node/start/free-ports.js'
 import { dhtProtocol } from '../../src/directory/dht.js'
 import { createHost } from '../../src/node/start/host.js'
 import { createClientHost } from '../../src/transport/client-host.js'
+import { CONNECTIONS_MAX, PEER_CONNECTIONS_MAX } from '../../src/transport/connection-guard.js'
 import { peerIdOf, signerOf } from '../../src/transport/keys.js'
 import { readTailRecord, signTailRecord } from '../../src/directory/tail-record.js'
 import { REPLICATE_PROTOCOL } from '../../src/protocols/replicate/codec.js'
@@ -73,6 +74,15 @@ describe("a node's host", () => {
       })
     })
   }
+
+  it('never makes libp2p search for connections to close, within the limit of the guard', async () => {
+    const { libp2p } = await make('one', { privateKey: await generateKeyPair('Ed25519') })
+    const { connectionManager } = (libp2p as unknown as {
+      readonly components: { readonly connectionManager: { getMaxConnections(): number } }
+    }).components
+
+    expect(connectionManager.getMaxConnections()).to.be.above(CONNECTIONS_MAX + PEERS_MAX * PEER_CONNECTIONS_MAX)
+  })
 
   it('names the address that it can not listen on, and the reason', async () => {
     const first = await make('a', { privateKey: await generateKeyPair('Ed25519') })

@@ -66,6 +66,19 @@ describe('the tokens of Kafka clients', () => {
     expect(issuer.requests).to.equal(1)
   })
 
+  it('are accepted without the id of their key while the issuer has several keys', async () => {
+    const newKeys = (modulusLength = 2048): typeof issuer.keys => generateKeyPairSync('rsa', { modulusLength })
+    issuer.hasKeyIds = false
+    const old = await tokenFor()
+    issuer.others = [newKeys(1024).publicKey, issuer.keys.publicKey]
+    issuer.keys = newKeys()
+    const foreign = await issuer.token({ exp: clock.nowMicros() / 1e6 + 60 }, newKeys().privateKey)
+
+    expect([await logIn(await tokenFor()), await logIn(old), await logIn(foreign)])
+      .to.deep.equal([7_200, 7_200, undefined])
+    expect(await tokens.check(await tokenFor(-31))).to.include('exp')
+  })
+
   it('are accepted for 30 s after their end', async () => {
     expect([await logIn(await tokenFor(-10)), await logIn(await tokenFor(-31))]).to.deep.equal([20, undefined])
   })

@@ -6,7 +6,7 @@ import { isLoopback } from '../../node/start/listener.js'
 import { IssuerKeys } from './issuer-keys.js'
 import { identityOf } from './identity.js'
 import { PASSWORD_MS_MAX } from './signed-password.js'
-import type { JWTPayload } from 'jose'
+import type { CryptoKey, JWTPayload, JWTVerifyGetKey } from 'jose'
 import type { Clock } from '../../base/clock.js'
 import type { Logger } from '../../base/log.js'
 import type { OauthOptions } from '../../node/start/options.js'
@@ -93,9 +93,37 @@ export class Tokens {
     }
   }
 
+  /** A token without `kid` suits every key of its algorithm, so each of these keys is tried. */
   async #claimsByKnownKeys (token: string): Promise<JWTPayload> {
+    try {
+      return await this.#claimsBy(token, this.keys.keyOf)
+    } catch (err) {
+      if (!(err instanceof errors.JWKSMultipleMatchingKeys)) {
+        throw err
+      }
+      return await this.#claimsByAny(token, err)
+    }
+  }
+
+  /** @throws the reason of the key that has signed the token, or else that none has signed it */
+  async #claimsByAny (token: string, candidates: AsyncIterable<CryptoKey>): Promise<JWTPayload> {
+    for await (const key of candidates) {
+      try {
+        return await this.#claimsBy(token, () => key)
+      } catch (err) {
+        // A key that the library can't use, such as a short one, causes an error that isn't one of its own classes.
+        if (err instanceof errors.JOSEError && !(err instanceof errors.JWSSignatureVerificationFailed)) {
+          throw err
+        }
+      }
+    }
+
+    throw new errors.JWSSignatureVerificationFailed()
+  }
+
+  async #claimsBy (token: string, keyOf: JWTVerifyGetKey): Promise<JWTPayload> {
     const { issuer, audience } = this.#options
-    const { payload } = await jwtVerify(token, this.keys.keyOf, {
+    const { payload } = await jwtVerify(token, keyOf, {
       issuer,
       audience,
       algorithms: ALGORITHMS,

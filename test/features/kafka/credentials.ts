@@ -7,6 +7,7 @@ import { createServer } from 'node:http'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { SignJWT } from 'jose'
+import type { KeyObject } from 'node:crypto'
 import type { AddressInfo } from 'node:net'
 import type { CertificateFiles, NodeOptions, OauthOptions } from '../../../src/node/start/options.js'
 
@@ -49,13 +50,18 @@ export async function loginFiles (folder: string): Promise<{
 /** Signs tokens, and serves its key. */
 export class Issuer {
   keys = generateKeyPairSync('rsa', { modulusLength: 2048 })
+  /** further public keys, which it serves before its own */
+  others: KeyObject[] = []
+  /** false if its tokens don't name their key */
+  hasKeyIds = true
   isDown = false
   requests = 0
   readonly #server = createServer((_, response) => {
     this.requests++
     response.statusCode = this.isDown ? 503 : 200
     const key = { ...this.keys.publicKey.export({ format: 'jwk' }), kid: 'first', alg: 'RS256', use: 'sig' }
-    response.setHeader('content-type', 'application/json').end(JSON.stringify({ keys: [key] }))
+    const keys = [...this.others.map(other => other.export({ format: 'jwk' })), key]
+    response.setHeader('content-type', 'application/json').end(JSON.stringify({ keys }))
   })
 
   async start (): Promise<OauthOptions> {
@@ -75,7 +81,10 @@ export class Issuer {
     const usual = { iss: 'https://issuer.example', aud: 'kafka', sub: 'billing', iat: now, exp: now + 3600 }
 
     return await new SignJWT({ ...usual, ...claims })
-      .setProtectedHeader({ alg: key instanceof Uint8Array ? 'HS256' : 'RS256', kid: 'first' }).sign(key)
+      .setProtectedHeader({
+        alg: key instanceof Uint8Array ? 'HS256' : 'RS256',
+        kid: this.hasKeyIds ? 'first' : undefined
+      }).sign(key)
   }
 }
 

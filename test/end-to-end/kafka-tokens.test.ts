@@ -7,10 +7,12 @@ import { eventually } from '../cluster/eventually.js'
 import { Issuer } from '../features/kafka/credentials.js'
 import { ManualClock } from '../manual-clock.js'
 import type { Session } from '../../src/features/kafka/session.js'
+import type { OauthOptions } from '../../src/node/start/options.js'
 
 describe('the tokens of Kafka clients', () => {
   let issuer: Issuer
   let clock: ManualClock
+  let options: OauthOptions
   let tokens: Tokens
   let warnings: number
 
@@ -29,7 +31,8 @@ describe('the tokens of Kafka clients', () => {
     issuer = new Issuer()
     clock = new ManualClock()
     warnings = 0
-    tokens = new Tokens(await issuer.start(), clock, { warn: () => warnings++ })
+    options = await issuer.start()
+    tokens = new Tokens(options, clock, { warn: () => warnings++ })
     tokens.keys.start()
     expect(await logIn(await tokenFor())).to.equal(7_200)
     await clock.advance(REFETCH_MS)
@@ -77,6 +80,18 @@ describe('the tokens of Kafka clients', () => {
     expect([await logIn(await tokenFor()), await logIn(old), await logIn(foreign)])
       .to.deep.equal([7_200, 7_200, undefined])
     expect(await tokens.check(await tokenFor(-31))).to.include('exp')
+  })
+
+  it('need the audience in aud, or in the claim that the operator names', async () => {
+    const byClient = new Tokens({ ...options, audienceClaim: 'client_id' }, clock, { warn: () => {} })
+    const verdictsOn = async (claims: object): Promise<boolean[]> => {
+      const token = await issuer.token({ exp: clock.nowMicros() / 1e6 + 60, ...claims })
+      return [await tokens.check(token), await byClient.check(token)].map(result => typeof result !== 'string')
+    }
+
+    expect(await verdictsOn({ aud: ['other', 'kafka'] })).to.deep.equal([true, false])
+    expect(await verdictsOn({ aud: undefined, client_id: 'kafka' })).to.deep.equal([false, true])
+    expect(await verdictsOn({ aud: 'kafka2', client_id: 'other' })).to.deep.equal([false, false])
   })
 
   it('are accepted for 30 s after their end', async () => {

@@ -58,6 +58,8 @@ kafka:
   oauth:
     issuer: ""
     audience: ""
+    # The claim with the audience, if that isn't `aud`. The access tokens of Amazon Cognito need `client_id`.
+    audienceClaim: ""
     jwks: ""
     claim: sub
 

@@ -52,9 +52,15 @@ export class Tokens {
    * @throws {BusyError} if the issuer's keys are unavailable
    */
   async check (token: string): Promise<Identity | string> {
-    const { claim = 'sub' } = this.#options
+    const { audience, audienceClaim = 'aud', claim = 'sub' } = this.#options
     try {
-      const { [claim]: name, exp = 0 } = await this.#claimsOf(token)
+      const { [audienceClaim]: audiences, [claim]: name, exp = 0 } = await this.#claimsOf(token)
+      if (audiences == null) {
+        return `it has no "${audienceClaim}". If another claim has its audience, name that with --oauth-audience-claim`
+      }
+      if (![audiences].flat().includes(audience)) {
+        return `its "${audienceClaim}" is not ${JSON.stringify(audience)}`
+      }
       const leftMs = exp * 1000 - this.#clock.nowMicros() / 1000
       // A login ends with its token. If the token has already ended by this node's clock, the issuer's clock may be
       // behind, and the login lasts for the rest of the allowed difference. Clients can't handle sessions of more than
@@ -122,10 +128,8 @@ export class Tokens {
   }
 
   async #claimsBy (token: string, keyOf: JWTVerifyGetKey): Promise<JWTPayload> {
-    const { issuer, audience } = this.#options
     const { payload } = await jwtVerify(token, keyOf, {
-      issuer,
-      audience,
+      issuer: this.#options.issuer,
       algorithms: ALGORITHMS,
       clockTolerance: SKEW_SECONDS,
       currentDate: new Date(this.#clock.nowMicros() / 1000)

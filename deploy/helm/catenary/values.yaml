@@ -71,6 +71,9 @@ external:
   native: false
   # NodePort or LoadBalancer. A load balancer has the ports 9094 for Kafka clients, and 4001 for the others.
   type: NodePort
+  # With Local, nodes see each client's own address, and only the machine of a pod serves that pod's ports. With
+  # Cluster, every machine serves them, but ACLs and limits then see the address of a machine.
+  trafficPolicy: Local
   # The host at which clients reach a pod. $(HOST_IP) and $(POD_NAME) stand for the pod's own. Load balancers need a
   # name for each pod, such as $(POD_NAME).example.com.
   host: $(HOST_IP)

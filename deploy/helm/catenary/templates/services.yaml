@@ -34,6 +34,7 @@ metadata:
   {{- end }}
 spec:
   type: {{ $external.type }}
+  externalTrafficPolicy: {{ $external.trafficPolicy }}
   publishNotReadyAddresses: true
   selector:
     {{- include "catenary.labels" $ | nindent 4 }}

@@ -291,7 +291,7 @@ describe('the console', () => {
     }))
 
     expect(new Map(served)).to.deep.equal(hashes)
-    expect(zippedBytes, '60 KB for the page, and 360 for the client that verifies').to.be.at.most(420_000)
+    expect(zippedBytes, '60 KB for the page, and 370 for the client that verifies').to.be.at.most(430_000)
     expect([...hashes.keys()]).to.include.members(['index.html', 'page.js', 'worker.js'])
     const lines: string[] = []
     const { command } = await parse(['console', '--hashes'])

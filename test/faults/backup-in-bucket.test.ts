@@ -76,6 +76,19 @@ describe('a bucket', () => {
     ])
   })
 
+  it('gets an old file of a backup again after it was damaged', async () => {
+    const url = `s3://${S3Server.BUCKET}/rotting`
+    await succeeds('backup', url)
+    const store = server.open(`${S3Server.BUCKET}/rotting`)
+    const key = (await keysIn(store, `streams/${orders.id}/`)).find(key => key.endsWith('.segment'))!
+    await store.put(key, (await store.get(key))!.subarray(0, 20_000))
+    expect((await runCommand(cluster, ['backup', 'verify', url])).code).to.equal(1)
+
+    expect(await succeeds('backup', url)).to.contain(`${key} was damaged or unreadable`)
+    await succeeds('backup', 'verify', url, '--run', '1')
+    await succeeds('backup', 'forget', url)
+  })
+
   it('gets a backup, which follows erasures and survives an outage of the server', async () => {
     await succeeds('backup', BACKUP)
     const store = server.open(`${S3Server.BUCKET}/backup`)

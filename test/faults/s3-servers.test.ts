@@ -116,7 +116,10 @@ function describeServer (kind: S3ServerKind, more: (server: () => S3Server) => v
 
 describeServer('rclone', server => {
   it("can't tell its lifecycle rules", async () => {
-    expect(await server().open(S3Server.BUCKET).harmfulRules()).to.equal(undefined)
+    const env = { ...server().env, CATENARY_BUCKET_RULES: '' }
+
+    expect(await openStore(`s3://${S3Server.BUCKET}`, { env }).harmfulRules()).to.equal(undefined)
+    expect(await server().open(S3Server.BUCKET).harmfulRules()).to.deep.equal([])
   })
 
   it('is unavailable while its server is down, and has its objects afterwards', async () => {

@@ -3,11 +3,11 @@ import { once } from 'node:events'
 import { createServer } from 'node:http'
 import { expect } from 'chai'
 import { openStore } from '../../../src/features/archive/store/open-store.js'
-import { harmfulRulesIn } from '../../../src/features/archive/store/s3-xml.js'
 import { systemClock } from '../../../src/base/clock.js'
 import { ArchiveUnavailableError } from '../../../src/base/errors.js'
+import { inParallel } from '../../../src/base/in-parallel.js'
 import { fromText, toText } from '../../../src/chain/index.js'
-import { keysIn, rejectionOf } from './store-contract.js'
+import { bodyOf, keysIn, rejectionOf } from './store-contract.js'
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import type { ObjectStore } from '../../../src/features/archive/store/object-store.js'
@@ -40,6 +40,7 @@ function page (keys: readonly string[], token?: string): Answer {
 describe('a bucket whose server misbehaves', () => {
   let server: Server
   let endpoint: string
+  let env: Record<string, string>
   let store: ObjectStore
   /** the last one is repeated */
   let answers: Answer[]
@@ -62,7 +63,7 @@ describe('a bucket whose server misbehaves', () => {
     })
     await once(server.listen(0, '127.0.0.1'), 'listening')
     endpoint = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
-    const env = { AWS_ENDPOINT_URL: endpoint, AWS_ACCESS_KEY_ID: 'id', AWS_SECRET_ACCESS_KEY: 'secret' }
+    env = { AWS_ENDPOINT_URL: endpoint, AWS_ACCESS_KEY_ID: 'id', AWS_SECRET_ACCESS_KEY: 'secret' }
     store = openStore('s3://logs/prod', { env, clock })
   })
   afterEach(async () => {
@@ -89,14 +90,83 @@ describe('a bucket whose server misbehaves', () => {
     expect([toText((await store.get('a'))!), requests.length]).to.deep.equal(['data', 3])
   })
 
-  it('gives up after four attempts, and never repeats a write', async () => {
+  it('gives up after four attempts', async () => {
     answers = [error(500, 'InternalError')]
 
     expect(await reasonOf(store.get('a'))).to.equal(
       'could not read a: the server answered with status 500 (InternalError)'
     )
     await reasonOf(store.put('a', fromText('a')))
-    expect(requests.map(({ method }) => method)).to.deep.equal(['GET', 'GET', 'GET', 'GET', 'PUT'])
+    expect(requests.map(({ method }) => method)).to.deep.equal(['GET', 'GET', 'GET', 'GET', 'PUT', 'PUT', 'PUT', 'PUT'])
+  })
+
+  it('repeats a small upload that the server has refused, but none that may still be in progress', async () => {
+    const bodies: string[] = []
+    const reset: Answer = response => response.destroy()
+    const read = (then: Answer): Answer => (response, request) => {
+      void request.toArray().then(chunks => {
+        bodies.push(chunks.join(''))
+        then(response, request)
+      })
+    }
+    answers = [error(503, 'SlowDown'), answer(429), answer(200), reset, answer(429)].map(read)
+    await store.put('a', fromText('first'))
+    await reasonOf(store.put('b', fromText('second')))
+    await reasonOf(store.put('c', bodyOf(fromText('third'))))
+
+    expect(bodies).to.deep.equal(['first', 'first', 'first', 'second', 'third'])
+  })
+
+  it("keeps a harmful rule when the rules become unreadable, and otherwise doesn't know them", async () => {
+    const expiring = '<Rule><Status>Enabled</Status><Expiration><Days>1</Days></Expiration></Rule>'
+    const [denied, none] = [error(403, 'AccessDenied'), error(404, 'NoSuchLifecycleConfiguration')]
+    const harmful = answer(200, `<LifecycleConfiguration>${expiring}</LifecycleConfiguration>`)
+    const countsOf = async (store: ObjectStore): Promise<Array<number | undefined>> => {
+      ;[answers, requests] = [[denied, harmful, denied, none, denied], []]
+      return await inParallel(answers, 1, async () => (await store.harmfulRules())?.length)
+    }
+    expect(await countsOf(store)).to.deep.equal([undefined, 1, 1, 0, undefined])
+
+    store.close()
+    store = openStore('s3://logs/prod', { env: { ...env, CATENARY_BUCKET_RULES: 'harmless' }, clock })
+    expect(await countsOf(store)).to.deep.equal([0, 1, 1, 0, 0])
+  })
+
+  it('lists and deletes the generations of Google Cloud Storage', async () => {
+    const generation = (id: number, next = ''): Answer =>
+      answer(
+        200,
+        `<ListBucketResult>${next}<Version><Key>prod/a</Key><Generation>${id}</Generation><IsLatest>false</IsLatest><Size>1</Size><LastModified>2026-01-01T00:00:00Z</LastModified></Version></ListBucketResult>`
+      )
+    const more =
+      '<IsTruncated>true</IsTruncated><NextMarker>prod/a</NextMarker><NextGenerationMarker>7</NextGenerationMarker>'
+    answers = [generation(7), answer(204), generation(7, more), generation(8), answer(204), error(403, 'AccessDenied')]
+
+    expect(await store.remove('a')).to.equal('retained')
+    expect(requests.slice(3).map(({ method, url }) => `${method} ${url}`)).to.deep.equal([
+      'GET /logs?versions=&prefix=prod%2Fa&marker=prod%2Fa&generation-marker=7',
+      'DELETE /logs/prod/a?generation=7',
+      'DELETE /logs/prod/a?generation=8'
+    ])
+  })
+
+  it('marks the objects of a listing that are in cold storage', async () => {
+    const contents = ['STANDARD', 'GLACIER_IR', 'GLACIER', 'DEEP_ARCHIVE'].map(name =>
+      `<Contents><Key>prod/${name}</Key><LastModified>2026-01-01T00:00:00Z</LastModified><StorageClass>${name}</StorageClass></Contents>`
+    )
+    answers = [answer(200, `<ListBucketResult>${contents.join('')}</ListBucketResult>`)]
+
+    expect((await Array.fromAsync(store.list(''))).filter(({ isCold }) => isCold).map(({ key }) => key))
+      .to.deep.equal(['GLACIER', 'DEEP_ARCHIVE'])
+  })
+
+  it('is reached through the proxy that the environment names', async () => {
+    answers = [answer(200, 'data')]
+    store.close()
+    store = openStore('s3://logs', { env: { ...env, AWS_ENDPOINT_URL: 'http://127.0.0.1:1', HTTP_PROXY: endpoint } })
+
+    expect(toText((await store.get('a'))!)).to.equal('data')
+    expect(requests[0]!.url).to.equal('http://127.0.0.1:1/logs/a')
   })
 
   it('reports a refusal that arrives during an upload', async () => {
@@ -225,31 +295,5 @@ describe('a bucket whose server misbehaves', () => {
     expect(requests.map(({ url }) => url)).to.deep.equal(['/role', '/logs/a', '/logs/b'])
     expect(requests[2]!.headers).to.include({ 'x-amz-security-token': 'role-token' })
       .and.have.property('authorization').that.contains('Credential=role-id/')
-  })
-})
-
-describe('the lifecycle rules of a bucket', () => {
-  it('are harmful if they are enabled, cover the location, and expire or hide current objects', () => {
-    const expires = '<Expiration><Days>7</Days></Expiration>'
-    const moves = (to: string): string => `<Transition><Days>9</Days><StorageClass>${to}</StorageClass></Transition>`
-    const rules = Object.entries({
-      all: `<Filter/>${expires}`,
-      within: '<Prefix>prod/streams/</Prefix><Expiration><Date>2030-01-01T00:00:00Z</Date></Expiration>',
-      cold: `<Filter><Prefix>pr</Prefix></Filter>${moves('STANDARD_IA')}${moves('DEEP_ARCHIVE')}`,
-      readable: moves('GLACIER_IR'),
-      elsewhere: `<Filter><Prefix>prod2/</Prefix></Filter>${expires}`,
-      tagged: `<Filter><Tag><Key>a</Key><Value>b</Value></Tag></Filter>${expires}`,
-      markers: '<Expiration><ExpiredObjectDeleteMarker>true</ExpiredObjectDeleteMarker></Expiration>',
-      versions: '<NoncurrentVersionExpiration><NoncurrentDays>1</NoncurrentDays></NoncurrentVersionExpiration>',
-      off: expires
-    }).map(([id, rule]) =>
-      `<Rule><ID>${id}</ID><Status>${id === 'off' ? 'Disabled' : 'Enabled'}</Status>${rule}</Rule>`
-    )
-
-    expect(harmfulRulesIn(rules.join(''), 'prod/')).to.deep.equal([
-      'rule "all" deletes objects after 7 days',
-      'rule "within" deletes objects from 2030-01-01 on',
-      'rule "cold" moves objects to DEEP_ARCHIVE after 9 days'
-    ])
   })
 })

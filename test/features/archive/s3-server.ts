@@ -45,7 +45,9 @@ export class S3Server {
       AWS_ENDPOINT_URL_S3: this.endpoint,
       AWS_REGION: 'us-east-1',
       AWS_ACCESS_KEY_ID: ACCESS_KEY,
-      AWS_SECRET_ACCESS_KEY: SECRET_KEY
+      AWS_SECRET_ACCESS_KEY: SECRET_KEY,
+      NO_PROXY: '127.0.0.1',
+      ...kind === 'rclone' ? { CATENARY_BUCKET_RULES: 'harmless' } : {}
     }
   }
 

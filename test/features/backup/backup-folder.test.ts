@@ -1,15 +1,19 @@
-import { mkdtemp, readdir, readFile, rm, utimes, writeFile } from 'node:fs/promises'
+import { hash } from 'node:crypto'
+import { cp, mkdtemp, readdir, readFile, realpath, rm, symlink, utimes, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
 import { DirectoryStore } from '../../../src/features/archive/store/directory-store.js'
 import { createMarker } from '../../../src/features/archive/store/layout.js'
 import { BackupFolder } from '../../../src/features/backup/folder/backup-folder.js'
+import { identityOf } from '../../../src/features/backup/folder/backup-identity.js'
 import { lockFolder } from '../../../src/features/backup/folder/folder-lock.js'
 import { ArchiveUnavailableError, InvalidArgumentError, InvalidBackupError } from '../../../src/base/errors.js'
 import { MemoryStore } from '../archive/memory-store.js'
 import { failureOf } from '../../cluster/eventually.js'
 import { needs } from '../../needs.js'
+import type { CatalogState } from '../../../src/cluster/state/catalog-state.js'
+import type { BackupIdentity } from '../../../src/features/backup/folder/backup-identity.js'
 import type { FolderLock } from '../../../src/features/backup/folder/folder-lock.js'
 import type { Manifest } from '../../../src/features/backup/folder/manifest.js'
 
@@ -59,6 +63,38 @@ describe("a backup's directory", () => {
       expect((await failureOf(lockFolder(store))).message).to.include(`process ${process.pid}`)
       await locks[0]!.release()
     }
+  })
+
+  it("judges the age of a lock by the store's clock", async () => {
+    for (const offsetMs of [-120_000, 120_000]) {
+      const store = new MemoryStore({ nowMicros: () => (Date.now() + offsetMs) * 1000 })
+      await store.put('in-use-1.json', Buffer.from(JSON.stringify({ host: 'another pod', pid: 7, isHeld: true })))
+      expect((await failureOf(lockFolder(store))).message).to.include('process 7 on another pod is writing')
+
+      const file = store.objects.get('in-use-1.json')!
+      store.objects.set('in-use-1.json', { ...file, modifiedMs: file.modifiedMs - 46_000 })
+      await (await lockFolder(store)).release()
+      expect(store.objects.size).to.equal(0)
+    }
+  })
+
+  it('has one identity, by whatever path, and its copy has another', async () => {
+    const [real, link, copy] = ['real', 'link', 'copy'].map(name => join(path, name)) as [string, string, string]
+    const random = await (await BackupFolder.claim(real, CLUSTER)).randomId()
+    await Promise.all([symlink(real, link, 'junction'), cp(real, copy, { recursive: true })])
+    const identitiesWith = async (...known: BackupIdentity[]): Promise<BackupIdentity[]> => {
+      const state = {
+        parts: new Map([['backups', new Map(known.map(one => [one.id, one]))]])
+      } as unknown as CatalogState
+      return await Promise.all([real, link, copy].map(async at => await identityOf(await BackupFolder.open(at), state)))
+    }
+    const [first, throughLink, ofCopy] = await identitiesWith()
+    expect(first!.location).to.equal(await realpath(real))
+    expect(throughLink).to.deep.equal(first)
+    expect(ofCopy!.id).not.to.equal(first!.id)
+
+    const knownByLink = { id: hash('sha256', `${random} ${link}`).slice(0, 32), location: link }
+    expect(await identitiesWith(knownByLink)).to.deep.equal([knownByLink, knownByLink, ofCopy])
   })
 
   it('stays locked by a process of another container with the same host name', async function () {

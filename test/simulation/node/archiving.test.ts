@@ -283,6 +283,12 @@ describe('nodes with an archive', () => {
     cluster.bucket.memory.rules = undefined
     await enable()
     await cluster.pass(20_000)
+    expect(await problems()).to.contain("lifecycle rules can't be read")
+    expect(files()).to.deep.equal(onAll(0, 1, 2, 3, 4))
+
+    cluster.bucket.memory.rules = []
+    await enable()
+    await cluster.pass(40_000)
     expect(files()).to.deep.equal(onAll(3, 4))
     await expectAllBlocks()
 
@@ -292,7 +298,7 @@ describe('nodes with an archive', () => {
     put(`streams/${orders.id}/notes.txt`)
     const { streams, problems: found, warnings } = await cluster.until(cluster.archive.status())
     expect(streams[0]).to.deep.include({ damaged: [{ number: 1, reason: 'it has no object' }], unknownNames: 1 })
-    expect([found.length, warnings.length]).to.deep.equal([1, 2])
+    expect([found.length, warnings.length]).to.deep.equal([1, 1])
   })
 
   it('create a group without the archive, and without listing its segments, of which there may be very many', async () => {
@@ -516,8 +522,13 @@ describe('nodes with an archive', () => {
     await cluster.until(orders.remove({ graceMs: 0 }))
     await cluster.pass(12_000)
     expect([keys('streams/'), versions().length > 0]).to.deep.equal([[], true])
+    const warningsOf = async (inspect: boolean): Promise<string> =>
+      (await cluster.until(cluster.archive.status({ inspect }))).warnings.join()
+    const counted = `purged streams has deleted objects of which the bucket still keeps versions: ${versions().length}.`
+    expect(await warningsOf(false)).to.contain(counted)
+    expect(await warningsOf(true)).to.contain(counted)
     await cluster.pass(60_000)
-    expect(versions()).to.deep.equal([])
+    expect([versions(), await warningsOf(false)]).to.deep.equal([[], ''])
   })
 
   it('state an erasure only once no object, version or temporary file has the data', async () => {

@@ -1,5 +1,6 @@
-import { resolve } from 'node:path'
-import { resolveLocation } from '../../../features/archive/store/open-store.js'
+import { isAbsolute, resolve } from 'node:path'
+import { realPathOf, resolveLocation } from '../../../features/archive/store/open-store.js'
+import { InvalidArgumentError } from '../../../base/errors.js'
 import { backup, listBackupRuns, verifyBackup } from '../../../features/backup/index.js'
 import { lackedBy } from '../../../features/backup/folder/manifest.js'
 import { parseHttpAddress } from '../../../observe/http-address.js'
@@ -12,6 +13,8 @@ import { formatCount, formatSize } from '../../syntax/sizes.js'
 import { makeTable } from '../../output/table.js'
 import { UsageError } from '../../syntax/usage-error.js'
 import { onlyGiven } from '../../../base/undefined-options.js'
+import { shell } from '../../../base/shell.js'
+import { describeRepair } from './describe-repair.js'
 import type { BackupHole } from '../../../features/backup/index.js'
 import type { HttpAddress } from '../../../observe/http-address.js'
 import type { LocalContext } from '../../command.js'
@@ -70,7 +73,15 @@ export const command = defineCommand(
           }),
         run: ({ backup: given }) => async ({ client, terminal, output }) => {
           const backup = /^[0-9a-f]{32}$/.test(given) ? given : resolveLocation(terminal.cwd, given)
-          await client.cluster.forgetBackup(backup, { signal: terminal.interrupt })
+          const options = { signal: terminal.interrupt }
+          // The cluster may know a directory by the path that a link leads to.
+          await client.cluster.forgetBackup(backup, options).catch(async (err: unknown) => {
+            const real = isAbsolute(backup) ? realPathOf(backup) : backup
+            if (!(err instanceof InvalidArgumentError) || real === backup) {
+              throw err
+            }
+            await client.cluster.forgetBackup(real, options)
+          })
           await output.summary({ forgotten: backup }, [`forgot the backup ${backup}`])
         }
       }),
@@ -189,7 +200,7 @@ export const command = defineCommand(
       ).finally(() => {
         progress.stop()
       })
-      const { run, moment, streams, groups, bytes, removed, retained, recoveryKeys, outdated } = report
+      const { run, moment, streams, groups, bytes, removed, repaired, retained, recoveryKeys, outdated } = report
       if (run === 1) {
         output.note(
           `A restore needs one of these recovery keys: ${
@@ -204,6 +215,7 @@ export const command = defineCommand(
           }`
         ),
         ...removed.map(name => `${name} was removed during the backup, and isn't in it`),
+        ...repaired.map(describeRepair),
         ...retained === 0 ? [] : [
           `the bucket still keeps versions of ${formatCount(retained, 'deleted file')}. ` +
           'A later run deletes them, once no lock or policy forbids it'

@@ -2,6 +2,7 @@ import { systemClock } from '../../../base/clock.js'
 import { followBackup } from '../../../features/backup/index.js'
 import { HttpEndpoint } from '../../../observe/http.js'
 import { PrometheusMeter } from '../../../observe/prometheus.js'
+import { describeRepair } from './describe-repair.js'
 import type { FollowBackupOptions, StandbyStatus } from '../../../features/backup/index.js'
 import type { HttpAddress } from '../../../observe/http-address.js'
 import type { ClusterContext } from '../../command.js'
@@ -70,7 +71,7 @@ function describeStatus ({ moment, written, error }: StandbyStatus): string[] {
   if (written == null) {
     return [`the backup ${contents}${error == null ? '' : `. Trying again, because a run failed: ${error.message}`}`]
   }
-  const { run, missing, disputed, holes } = written
+  const { run, missing, disputed, holes, repaired, problems } = written
   const lacked = [
     ...missing.map(name => `${name}, which doesn't answer`),
     ...disputed.map(({ name, peerId }) => `records of ${name} that ${peerId} reports`),
@@ -79,6 +80,8 @@ function describeStatus ({ moment, written, error }: StandbyStatus): string[] {
   const more = lacked.length > NAMED_MAX ? `; and ${lacked.length - NAMED_MAX} more` : ''
 
   return [
+    ...repaired.map(describeRepair),
+    ...problems.slice(0, NAMED_MAX),
     lacked.length === 0
       ? `run ${run} ${contents}`
       : `run ${run} lacks ${lacked.slice(0, NAMED_MAX).join('; ')}${more}. The backup ${contents}`

@@ -118,7 +118,7 @@ export class ArchiveClaim {
     }
   }
 
-  /** Returns the lifecycle rules that would destroy objects; undefined if the bucket's rules can't be read. */
+  /** Returns the lifecycle rules that would destroy objects; undefined if the bucket's rules are unknown. */
   async harmfulRules (signal: AbortSignal, maxAgeMs = RULES_FOR_MS): Promise<readonly string[] | undefined> {
     const atMs = this.#runtime.clock.nowMs()
     if (this.#rules == null || atMs - this.#rules.atMs >= maxAgeMs) {

@@ -78,6 +78,8 @@ export class ArchiveSweeper extends KeyedJob<string> {
   /** the purged streams whose objects this node hasn't deleted since it started */
   readonly #purged = new Set<StreamId>()
   #purgedPeriod: number | undefined
+  /** for each purged stream, the number of deleted segment objects of which the bucket still keeps versions */
+  readonly #retainedOfPurged = new Map<StreamId, number>()
   /** the tasks that `due` has found last, by a description of what each checks */
   readonly #tasks = new Map<string, () => Promise<unknown>>()
   #claimAtMs = 0
@@ -369,6 +371,38 @@ export class ArchiveSweeper extends KeyedJob<string> {
     return this.#runtime.catalog.isPurged(stream)
   }
 
+  /** the number of deleted segment objects of purged streams of which the bucket kept versions when last seen */
+  get retainedOfPurged (): number {
+    return [...this.#retainedOfPurged].reduce((sum, [stream, count]) => sum + (this.isPurged(stream) ? count : 0), 0)
+  }
+
+  /** Brings `retainedOfPurged` up to date. */
+  async inspectPurged (signal: AbortSignal): Promise<void> {
+    const streams = await this.#mayHaveObjects([...this.#runtime.catalog.allStreams.purged.keys()], signal)
+    this.#retainedOfPurged.clear()
+    for (const stream of streams) {
+      const { objects } = await listStream(this.#store, stream, { versions: true, signal })
+      this.#retainedOfPurged.set(stream, new Set(deletedVersions(objects).map(({ key }) => key)).size)
+    }
+  }
+
+  /** Returns the purged streams that are worth a listing of their own. Among many, one long listing finds them. */
+  async #mayHaveObjects (purged: readonly StreamId[], signal: AbortSignal): Promise<Iterable<StreamId>> {
+    return purged.length > LISTINGS_MAX ? await this.#listPurged(signal) : purged
+  }
+
+  async #listPurged (signal: AbortSignal): Promise<Set<StreamId>> {
+    const streams = new Set<StreamId>()
+    for await (const listed of this.#store.list('streams/', { versions: true, signal })) {
+      const stream = listed.key.split('/')[1] ?? ''
+      if (isHashId(stream) && this.isPurged(stream)) {
+        streams.add(stream)
+      }
+    }
+
+    return streams
+  }
+
   /**
    * Deletes the objects of newly purged streams. Once in each sweep period, it also deletes objects that were uploaded
    * after their stream was purged, and the versions that a lock had kept.
@@ -379,26 +413,24 @@ export class ArchiveSweeper extends KeyedJob<string> {
     const period = this.#periodOf(cluster)
     const fresh = [...this.#purged]
     this.#purgedPeriod ??= period
-    const streams = new Set(fresh.length > LISTINGS_MAX ? [] : fresh)
-    if (fresh.length > LISTINGS_MAX || (period !== this.#purgedPeriod && catalog.allStreams.purged.size > 0)) {
-      for await (const listed of this.#store.list('streams/', { versions: true, signal })) {
-        const stream = listed.key.split('/')[1] ?? ''
-        if (isHashId(stream) && this.isPurged(stream)) {
-          streams.add(stream)
-        }
-      }
+    const isDue = period !== this.#purgedPeriod && catalog.allStreams.purged.size > 0
+    if (isDue) {
+      this.#retainedOfPurged.clear()
     }
+    const streams = isDue ? await this.#listPurged(signal) : await this.#mayHaveObjects(fresh, signal)
     for (const stream of streams) {
       await this.#claim.confirm(signal)
       const { objects, pages, others } = await listStream(this.#store, stream, { versions: true, signal })
       const listed = [...objects, ...pages, ...others.filter(({ key }) => isTemporary(key) || isEvidence(key))]
+      const retained = new Set<string>()
       for (const key of new Set(listed.map(({ key }) => key))) {
         await this.#claim.confirmDeletable(signal)
         // The stream may have been restored from a backup meanwhile.
-        if (this.isPurged(stream)) {
-          await this.#store.remove(key, { signal })
+        if (this.isPurged(stream) && await this.#store.remove(key, { signal }) === 'retained') {
+          retained.add(key)
         }
       }
+      this.#retainedOfPurged.set(stream, retained.intersection(new Set(objects.map(({ key }) => key))).size)
     }
     fresh.forEach(stream => this.#purged.delete(stream))
     this.#purgedPeriod = period

@@ -255,7 +255,28 @@ export class NodeArchive implements DataPlace {
       }
     }
 
-    return { enabled, keepLocalMs, location: archiveStore?.location, ...store, streams }
+    const isAboutAll = after == null && only == null && !withoutStreams
+    const retainedOfPurged = isAboutAll ? await this.#retainedOfPurged(inspect && store.problem == null) : 0
+
+    return { enabled, keepLocalMs, location: archiveStore?.location, ...store, streams, retainedOfPurged }
+  }
+
+  async #retainedOfPurged (inspect: boolean): Promise<number> {
+    const { cluster, shards } = this.#runtime
+    const sweeper = this.#parts?.sweeper
+    if (sweeper == null || shards.tail(cluster)?.role !== 'master') {
+      return 0
+    }
+    if (inspect) {
+      await this.#limited(
+        async signal => await sweeper.inspectPurged(signal),
+        `listing the objects of purged streams took more than ${
+          STORE_TIMEOUT_MS / 1000
+        } s. If there are very many, run: catenary archive status --no-inspect`
+      )
+    }
+
+    return sweeper.retainedOfPurged
   }
 
   async #storeReport (

@@ -13,6 +13,8 @@ import type { ByteRange, GetOptions } from './object-store.js'
 const SILENCE_MS = 30_000
 const ATTEMPTS = 4
 const BACKOFF = { firstMs: 100, maxMs: 2_000 }
+/** The pauses add up to more than a second, because Cloudflare's R2 accepts one write per second for each key. */
+const UPLOAD_BACKOFF = { firstMs: 500, maxMs: 2_000 }
 /** the maximum size of an XML answer. A page of a listing has 1,000 keys of at most 1 KiB */
 const DOCUMENT_BYTES_MAX = 8 * 1024 * 1024
 
@@ -61,6 +63,8 @@ export interface BucketRequest extends HttpRequest, GetOptions {
   readonly purpose: string
   /** the maximum size of the body of a successful answer @default `DOCUMENT_BYTES_MAX` */
   readonly bytesMax?: number | undefined
+  /** true if an upload's body can be read again @default false */
+  readonly isRepeatable?: boolean
 }
 
 export interface BucketAnswer {
@@ -87,14 +91,18 @@ export class BucketClient {
   }
 
   /**
-   * Returns the server's answer, even if it is an error response. An upload is sent only once, because a failed upload
-   * may still take effect, and on some servers a second upload to the same key damages the object.
+   * Returns the server's answer, even if it is an error response. An upload is only repeated after the server has
+   * refused it. An upload without an answer may still be in progress, and on some servers two concurrent uploads to the
+   * same key damage the object.
    *
    * @throws {ArchiveUnavailableError} if there is no valid answer
    */
   async send (request: BucketRequest): Promise<BucketAnswer> {
-    const { method, purpose, signal } = request
-    const attempts = method === 'PUT' ? 1 : ATTEMPTS
+    const { method, purpose, isRepeatable = false, signal } = request
+    const isUpload = method === 'PUT'
+    const attempts = isUpload && !isRepeatable ? 1 : ATTEMPTS
+    const isFinal = (err: unknown): boolean =>
+      isUpload ? !(err instanceof ArchiveUnavailableError) : err instanceof WrongAnswer
     try {
       return await retry(async attempt => {
         const answer = await this.#attempt(request)
@@ -102,7 +110,7 @@ export class BucketClient {
           throw this.refused(purpose, answer)
         }
         return answer
-      }, { ...BACKOFF, clock: this.#clock, signal, attempts, isFinal: err => err instanceof WrongAnswer })
+      }, { ...isUpload ? UPLOAD_BACKOFF : BACKOFF, clock: this.#clock, signal, attempts, isFinal })
     } catch (err) {
       signal?.throwIfAborted()
       throw this.failed(purpose, reasonOf(err as Error), err)

@@ -1,5 +1,6 @@
 /** Reads and lists the objects of an S3-compatible bucket, also in browsers. */
 import { toText } from '../../../chain/index.js'
+import { COLD_CLASSES } from './lifecycle-rules.js'
 import { checkKey } from './object-store.js'
 import { elementsOf, textOf } from './s3-xml.js'
 import type { BucketClient } from './bucket-client.js'
@@ -20,6 +21,8 @@ export class BucketReader {
   readonly #url: string
   /** the prefix of all keys within the bucket. It is empty, or ends with a slash */
   readonly prefix: string
+  /** true once the server has listed versions as Google Cloud Storage does, which calls them generations */
+  #hasGenerations = false
 
   /**
    * @param url - the bucket's URL, without a slash at its end
@@ -40,6 +43,11 @@ export class BucketReader {
     const search = Object.entries(query).map(([name, value]) => `${name}=${encoded(value)}`).join('&')
 
     return `${this.#url}${path}${search === '' ? '' : `?${search}`}`
+  }
+
+  /** Returns the parameters of a request for a version that this reader has listed. */
+  queryFor (version: string): Record<string, string> {
+    return this.#hasGenerations ? { generation: version } : { versionId: version }
   }
 
   async get (key: string, { range, into, signal }: GetOptions = {}): Promise<Uint8Array | undefined> {
@@ -65,7 +73,7 @@ export class BucketReader {
   }
 
   async *list (prefix: string, { signal }: StoreOptions = {}): AsyncIterable<ListedObject> {
-    for await (const page of this.#pages(prefix, 'ListBucketResult', { 'list-type': '2' }, signal)) {
+    for await (const page of this.#pages(prefix, 'objects', signal)) {
       yield* this.#entriesOf(page, 'Contents', prefix).map(({ object }) => object)
     }
   }
@@ -75,11 +83,12 @@ export class BucketReader {
    * server doesn't implement versioning.
    */
   async *versions (prefix: string, { signal }: StoreOptions = {}): AsyncIterable<ListedVersion> {
-    for await (const page of this.#pages(prefix, 'ListVersionsResult', { versions: '' }, signal)) {
+    for await (const page of this.#pages(prefix, 'versions', signal)) {
+      this.#hasGenerations ||= !page.includes('</ListVersionsResult>') && page.includes('<Generation>')
       for (const name of ['Version', 'DeleteMarker']) {
         yield* this.#entriesOf(page, name, prefix).map(({ object, xml }) => ({
           ...object,
-          version: textOf(xml, 'VersionId') ?? 'null',
+          version: textOf(xml, 'VersionId') ?? textOf(xml, 'Generation') ?? 'null',
           isLatest: textOf(xml, 'IsLatest') === 'true',
           isMarker: name === 'DeleteMarker'
         }))
@@ -87,14 +96,10 @@ export class BucketReader {
     }
   }
 
-  async *#pages (
-    prefix: string,
-    root: 'ListBucketResult' | 'ListVersionsResult',
-    query: Readonly<Record<string, string>>,
-    signal: AbortSignal | undefined
-  ): AsyncIterable<string> {
-    const isOfVersions = root === 'ListVersionsResult'
-    const purpose = `list the ${isOfVersions ? 'versions' : 'objects'}${prefix === '' ? '' : ` of ${prefix}`}`
+  async *#pages (prefix: string, what: 'objects' | 'versions', signal: AbortSignal | undefined): AsyncIterable<string> {
+    const isOfVersions = what === 'versions'
+    const query: Record<string, string> = isOfVersions ? { versions: '' } : { 'list-type': '2' }
+    const purpose = `list the ${what}${prefix === '' ? '' : ` of ${prefix}`}`
     const requested = new Set<string>()
     for (let next: Record<string, string> = {};;) {
       const url = this.urlOf(undefined, { ...query, prefix: this.prefix + prefix, ...next })
@@ -110,16 +115,23 @@ export class BucketReader {
         throw this.#client.refused(purpose, answer)
       }
       const page = toText(answer.body)
-      if (!page.includes(`</${root}>`)) {
+      // Google Cloud Storage lists versions under the same root element as objects.
+      const isListing = page.includes('</ListBucketResult>')
+        ? !isOfVersions || !page.includes('<Contents>')
+        : isOfVersions && page.includes('</ListVersionsResult>')
+      if (!isListing) {
         throw this.#client.failed(purpose, 'the answer is not a listing. Check the URL of the server')
       }
       yield page
       if (textOf(page, 'IsTruncated') !== 'true') {
         return
       }
-      const markers = isOfVersions
-        ? { 'key-marker': textOf(page, 'NextKeyMarker'), 'version-id-marker': textOf(page, 'NextVersionIdMarker') }
-        : { 'continuation-token': textOf(page, 'NextContinuationToken') }
+      const markers = !isOfVersions ? { 'continuation-token': textOf(page, 'NextContinuationToken') } : {
+        'key-marker': textOf(page, 'NextKeyMarker'),
+        'version-id-marker': textOf(page, 'NextVersionIdMarker'),
+        marker: textOf(page, 'NextMarker'),
+        'generation-marker': textOf(page, 'NextGenerationMarker')
+      }
       next = Object.fromEntries(
         Object.entries(markers).flatMap(([name, value = '']) => value === '' ? [] : [[name, value]])
       )
@@ -134,11 +146,12 @@ export class BucketReader {
       if (!Number.isSafeInteger(bytes) || bytes < 0 || Number.isNaN(modifiedMs)) {
         throw this.#client.failed(`list the objects of ${prefix}`, 'the listing has an invalid size or time')
       }
+      const cold = COLD_CLASSES.includes(textOf(xml, 'StorageClass') ?? '') ? { isCold: true } as const : {}
 
       // Keys that end with a slash are left out, because some programs and servers represent a folder by an empty
       // object.
       return key.startsWith(this.prefix + prefix) && !key.endsWith('/')
-        ? [{ object: { key: key.slice(this.prefix.length), bytes, modifiedMs }, xml }]
+        ? [{ object: { key: key.slice(this.prefix.length), bytes, modifiedMs, ...cold }, xml }]
         : []
     })
   }

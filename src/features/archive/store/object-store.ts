@@ -9,6 +9,8 @@ export interface ListedObject {
   readonly modifiedMs: number
   /** Set only in listings with `versions`, for an earlier version that the bucket still keeps. */
   readonly version?: string
+  /** Set if the bucket has moved the object to a storage class in which it can't be read. */
+  readonly isCold?: true
 }
 
 /** The contents of an object that is too large for memory. */
@@ -70,8 +72,8 @@ export interface ObjectStore {
   readonly location: string
 
   /**
-   * Writes an object durably. The object is either complete or absent. A failed call may still have written it, so the
-   * store doesn't repeat the call. Try again with another key.
+   * Writes an object durably. The object is either complete or absent. A failed call may still write it, so try again
+   * with another key.
    */
   put(key: string, body: Uint8Array | ObjectBody, options?: PutOptions): Promise<void>
 
@@ -95,7 +97,7 @@ export interface ObjectStore {
 
   /**
    * Describes the bucket's enabled lifecycle rules that expire objects of this location, or make them unreadable.
-   * Returns undefined if the rules can't be read.
+   * Returns undefined if the rules are unknown. `threatsOf` says what the result means.
    */
   harmfulRules(options?: StoreOptions): Promise<string[] | undefined>
 

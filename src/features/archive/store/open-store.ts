@@ -47,7 +47,7 @@ function isWithin (path: string, folder: string): boolean {
 }
 
 /** Resolves the links in the part of a path that exists. */
-function realPathOf (path: string): string {
+export function realPathOf (path: string): string {
   const full = resolve(path)
   if (existsSync(full)) {
     return realpathSync(full)

@@ -4,7 +4,7 @@ import { InvalidArgumentError } from '../../../base/errors.js'
 import { toBase64, toText } from '../../../chain/index.js'
 import { BucketClient } from './bucket-client.js'
 import { BucketReader } from './bucket-reader.js'
-import { harmfulRulesIn } from './s3-xml.js'
+import { harmfulRulesIn, RULES_VARIABLE } from './lifecycle-rules.js'
 import { SignedSender } from './signed-sender.js'
 import type { Clock } from '../../../base/clock.js'
 import type { BucketAnswer } from './bucket-client.js'
@@ -33,6 +33,9 @@ export class S3Store implements ObjectStore {
   readonly location: string
   readonly #client: BucketClient
   readonly #reader: BucketReader
+  readonly #isVouchedFor: boolean
+  /** the harmful rules that the bucket had when they could last be read */
+  #harmful: string[] = []
 
   /**
    * @param url - `s3://bucket/prefix`
@@ -44,6 +47,7 @@ export class S3Store implements ObjectStore {
     const bucket = bucketUrlOf(url.host, region, env)
     this.#client = new BucketClient(this.location, new SignedSender(new URL(bucket), region, env), clock)
     this.#reader = new BucketReader(this.#client, bucket, url.pathname)
+    this.#isVouchedFor = env[RULES_VARIABLE]?.trim() === 'harmless'
   }
 
   async put (key: string, body: Uint8Array | ObjectBody, options: PutOptions = {}): Promise<void> {
@@ -82,7 +86,8 @@ export class S3Store implements ObjectStore {
         ...options.headers,
         ...lockHeadersOf(options.lock)
       },
-      body: pieces(),
+      body: { [Symbol.asyncIterator]: () => pieces()[Symbol.asyncIterator]() },
+      isRepeatable: body instanceof Uint8Array,
       signal: options.signal
     }).catch((err: unknown) => {
       throw failure ?? err
@@ -132,7 +137,7 @@ export class S3Store implements ObjectStore {
     { signal }: StoreOptions = {}
   ): Promise<ObjectLock | undefined> {
     const purpose = `read the lock of ${key}`
-    const url = this.#reader.urlOf(key, version == null ? {} : { versionId: version })
+    const url = this.#reader.urlOf(key, version == null ? {} : this.#reader.queryFor(version))
     const answer = await this.#client.send({ purpose, method: 'GET', url, range: { from: 0, to: 1 }, signal })
     if (isOutage(answer)) {
       throw this.#client.refused(purpose, answer)
@@ -147,21 +152,28 @@ export class S3Store implements ObjectStore {
     const purpose = 'read the lifecycle rules'
     const url = this.#reader.urlOf(undefined, { lifecycle: '' })
     const answer = await this.#client.send({ purpose, method: 'GET', url, signal })
-    if (answer.code === 'NoSuchLifecycleConfiguration') {
-      return []
-    }
     if (answer.code === 'NoSuchBucket' || isOutage(answer)) {
       throw this.#client.refused(purpose, answer)
     }
-    const xml = toText(answer.body)
+    const rules = this.#rulesIn(answer)
+    this.#harmful = rules ?? this.#harmful
 
-    // A server that doesn't implement lifecycle rules may ignore the query parameter `lifecycle`, and answer with a
-    // listing of the bucket.
-    return answer.isOk && /<(Bucket)?Lifecycle/.test(xml) ? harmfulRulesIn(xml, this.#reader.prefix) : undefined
+    return rules != null || this.#isVouchedFor || this.#harmful.length > 0 ? this.#harmful : undefined
   }
 
   close (): void {
     this.#client.close()
+  }
+
+  #rulesIn ({ code, isOk, body }: BucketAnswer): string[] | undefined {
+    if (code === 'NoSuchLifecycleConfiguration') {
+      return []
+    }
+    const xml = toText(body)
+
+    // A server that doesn't implement lifecycle rules may ignore the query parameter `lifecycle`, and answer with a
+    // listing of the bucket.
+    return isOk && /<(Bucket)?Lifecycle/.test(xml) ? harmfulRulesIn(xml, this.#reader.prefix) : undefined
   }
 
   async #versionsOf (key: string, signal: AbortSignal | undefined): Promise<ListedVersion[]> {
@@ -183,14 +195,14 @@ export class S3Store implements ObjectStore {
   ): Promise<Removal> {
     let removal: Removal = 'deleted'
     for (const { version } of versions.filter(({ isMarker }) => !isMarker)) {
-      const { isOk, status } = await this.#delete(key, { versionId: version }, signal)
+      const { isOk, status } = await this.#delete(key, this.#reader.queryFor(version), signal)
       if (!isOk && status !== 404) {
         removal = 'retained'
       }
     }
     if (removal === 'deleted') {
       for (const { version } of versions.filter(({ isMarker }) => isMarker)) {
-        await this.#delete(key, { versionId: version }, signal)
+        await this.#delete(key, this.#reader.queryFor(version), signal)
       }
     }
 

@@ -35,7 +35,7 @@ export class SignedSender implements HttpSender {
     this.#region = region
     this.#env = env
     this.#protocol = endpoint.protocol === 'http:' ? http : https
-    this.#agent = new this.#protocol.Agent({ keepAlive: true, timeout: IDLE_MS })
+    this.#agent = new this.#protocol.Agent({ keepAlive: true, timeout: IDLE_MS, proxyEnv: env })
   }
 
   async send ({ method, url, headers = {}, body }: HttpRequest, signal: AbortSignal): Promise<HttpResponse> {

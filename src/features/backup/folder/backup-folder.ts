@@ -23,7 +23,6 @@ import {
   isHashId,
   namedBySeal,
   sha256,
-  toHex,
   toText,
   trusting
 } from '../../../chain/index.js'
@@ -36,7 +35,6 @@ import type { SegmentObject } from '../../archive/store/layout.js'
 import type { ObjectStore } from '../../archive/store/object-store.js'
 import type { CertifiedSeal, SegmentId, StreamId, VerifySignature } from '../../../chain/index.js'
 import type { OpenProof } from '../../../protocols/open/service.js'
-import type { FolderLock } from './folder-lock.js'
 import type { BackedUpStream, Manifest } from './manifest.js'
 import type { OpenPart, SegmentPlace } from './stream-files.js'
 
@@ -81,9 +79,9 @@ export class BackupFolder {
     return new BackupFolder(store, cluster, trusting(verifySignature, trustKeys))
   }
 
-  /** Returns this backup for the holder of its lock. The result changes no file once that lock is lost. */
-  under (lock: FolderLock): BackupFolder {
-    return new BackupFolder(lock.store, this.cluster, this.verify)
+  /** Returns this backup as another store shows it, such as that of its lock, which changes no file once it is lost. */
+  under ({ store }: { readonly store: ObjectStore }): BackupFolder {
+    return new BackupFolder(store, this.cluster, this.verify)
   }
 
   /** the backup's directory or URL */
@@ -317,16 +315,8 @@ export class BackupFolder {
     await this.#put(CATALOG_KEY, state)
   }
 
-  /**
-   * Returns the id by which the cluster knows this backup. It needs the lock. The id depends on the location too, so
-   * that a copy of the files can't report an erasure for the original.
-   */
-  async id (): Promise<string> {
-    return toHex(sha256(fromText(`${await this.#storedId()} ${this.path}`)).subarray(0, ID_BYTES))
-  }
-
-  /** Returns the random part of the id, and creates it if necessary. */
-  async #storedId (): Promise<string> {
+  /** Returns the random part of the id by which the cluster knows this backup. To create it, the lock is needed. */
+  async randomId (): Promise<string> {
     const stored = toText(await this.store.get(ID_KEY) ?? new Uint8Array(0)).trim()
     if (/^[0-9a-f]{32}$/.test(stored)) {
       return stored
@@ -337,7 +327,7 @@ export class BackupFolder {
     return id
   }
 
-  /** Repeats a write after the store has failed. The store itself never repeats a write. */
+  /** Repeats a write that the store doesn't repeat itself: a large one, or one that has got no answer. */
   async retrying<T> (write: () => Promise<T>): Promise<T> {
     const isFinal = (err: unknown): boolean => !(err instanceof ArchiveUnavailableError)
 

@@ -1,11 +1,10 @@
-import { ArchivedSegment } from '../../archive/store/archived-segment.js'
 import { sealNameOf } from '../../archive/store/layout.js'
 import { writeSegmentObject } from '../../archive/store/write-segment-object.js'
 import { systemClock } from '../../../base/clock.js'
 import { ArchiveDamagedError, CorruptSegmentError, InvalidBackupError } from '../../../base/errors.js'
 import { hasDataIn, withoutData } from '../../../chain/index.js'
 import { ALL_HEIGHTS } from '../../../chain/heights.js'
-import { decodeSegmentHeader, SEGMENT_HEADER_BYTES_MAX } from '../../../storage/segments/segment-header.js'
+import { openByHeader } from './open-by-header.js'
 import { readParts, writePart } from './open-parts.js'
 import type { SegmentObject } from '../../archive/store/layout.js'
 import type { ListedObject } from '../../archive/store/object-store.js'
@@ -78,17 +77,12 @@ async function copyObject (
   due: readonly Run[],
   isCompanion: boolean
 ): Promise<boolean> {
-  const { store, verify } = folder
-  // The segment is described by the object's own header, because it may no longer be in any run.
-  const header = await store.get(object.key, {
-    range: { from: 0, to: Math.min(object.bytes, SEGMENT_HEADER_BYTES_MAX) }
-  })
-  const segment = decodeSegmentHeader(Buffer.from(header ?? []), object.key)
-  const old = await ArchivedSegment.open(store, object, segment, verify)
+  const { store } = folder
+  const old = await openByHeader(folder, object)
   if (isCompanion ? !await hasData(old.verifiedChunks(), due, true) : old.notErased(due).length === 0) {
     return false
   }
-  const { genesisBytes, seal: { certificate } } = old
+  const { segment, genesisBytes, seal: { certificate } } = old
   await folder.retrying(async () =>
     await writeSegmentObject(store, {
       segment,

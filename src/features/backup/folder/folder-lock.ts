@@ -3,7 +3,8 @@
  *
  * Each process writes a lock file of its own, and then lists the others. It holds the lock once a listing shows no
  * other live file. If two processes see each other, the one whose file has the greater name withdraws. The holder keeps
- * rewriting its file, because other hosts consider a file dead after `EXPIRY_MS`.
+ * rewriting its file, because other hosts consider a file dead after `EXPIRY_MS`. They measure that by the store's
+ * clock, which their own lock file shows them.
  *
  * A holder can be suspended at any point, and wake up after another process has taken over. So every change of a file
  * first checks the lock. A request that has passed this check can still arrive late. A late manifest would replace the
@@ -16,15 +17,17 @@ import { systemClock } from '../../../base/clock.js'
 import { InvalidArgumentError } from '../../../base/errors.js'
 import { isRunning, thisProcess } from '../../../base/process-mark.js'
 import { fromText, toText } from '../../../chain/index.js'
-import { guardedStore } from './guarded-store.js'
+import { guardedStore } from './store-views.js'
 import type { ObjectStore } from '../../archive/store/object-store.js'
 import type { ProcessMark } from '../../../base/process-mark.js'
 
 const PREFIX = 'in-use-'
 const RENEW_MS = 10_000
 const EXPIRY_MS = 45_000
-/** A holder changes files for this long after a renewal. The rest of `EXPIRY_MS` allows for clocks that differ. */
+/** A holder changes files for this long after a renewal. The rest of `EXPIRY_MS` allows for slow requests. */
 const TRUSTED_MS = 25_000
+/** S3 accepts the requests of a host whose clock is wrong by up to this much, in ms. */
+const SKEW_MS = 15 * 60_000
 
 interface Holder extends Partial<ProcessMark> {
   readonly host?: string
@@ -36,7 +39,13 @@ interface Holder extends Partial<ProcessMark> {
   readonly isReleased?: boolean
 }
 
-type Other = Holder & { readonly key: string, readonly isLive: boolean }
+type Other = Holder & { readonly key: string, readonly modifiedMs: number, readonly isLive: boolean }
+
+/** A process's own lock file, and a function that returns the time since that file was written, in ms. */
+interface OwnFile {
+  readonly key: string
+  readonly ageMs: () => number
+}
 
 /** Locks a backup. @throws {InvalidArgumentError} if another process writes to it; {@link ArchiveUnavailableError} */
 export async function lockFolder (store: ObjectStore): Promise<FolderLock> {
@@ -61,6 +70,7 @@ export class FolderLock {
   /** the highest run that a former holder may still write. It is 0 once this process has written a later run */
   #formerRun = 0
   #ownRun = 0
+  #file: OwnFile = { key: this.#key, ageMs: stopwatch() }
 
   constructor (store: ObjectStore, own: Holder) {
     this.store = guardedStore(store, async () => await this.#confirm())
@@ -76,7 +86,7 @@ export class FolderLock {
   async acquire (): Promise<void> {
     try {
       await this.#write(false)
-      const abandoned = await waitUntilAlone(this.#unguarded, this.#key)
+      const abandoned = await waitUntilAlone(this.#unguarded, this.#file)
       // A process that is visible from here has certainly ended. Any other one may only be suspended.
       this.#formerRun = Math.max(0, ...abandoned.filter(other => !isVisible(other)).map(({ run = 0 }) => run))
       if (this.#formerRun > 0) {
@@ -152,7 +162,7 @@ export class FolderLock {
     // The other lock files are checked too, because another process may have deleted this process's lock file and taken
     // the lock just before this process rewrote its file. If that file had expired, a process may be about to do so.
     const mayHaveExpired = this.#ageMs() > TRUSTED_MS
-    const others = await othersOf(this.#unguarded, this.#key)
+    const others = await othersOf(this.#unguarded, this.#file)
     if (others.some(({ isLive, isHeld }) => isLive && (isHeld === true || mayHaveExpired))) {
       this.#lose()
     }
@@ -185,6 +195,7 @@ export class FolderLock {
 
   async #put (holder: Holder): Promise<void> {
     await this.#unguarded.put(this.#key, fromText(`${JSON.stringify(holder)}\n`))
+    this.#file = { key: this.#key, ageMs: stopwatch() }
   }
 }
 
@@ -205,10 +216,10 @@ function stopwatch (): () => number {
  * @throws {InvalidArgumentError} if another process holds the lock, or is waiting for it too and has a lock file with a
  *   smaller name
  */
-async function waitUntilAlone (store: ObjectStore, key: string): Promise<Other[]> {
+async function waitUntilAlone (store: ObjectStore, own: OwnFile): Promise<Other[]> {
   for (const backoff = new Backoff();; await systemClock.delay(backoff.next())) {
-    const others = await othersOf(store, key)
-    const first = others.find(other => other.isLive && (other.isHeld !== false || other.key < key))
+    const others = await othersOf(store, own)
+    const first = others.find(other => other.isLive && (other.isHeld !== false || other.key < own.key))
     if (first != null) {
       throw new InvalidArgumentError(
         `${nameOf(first)} is writing to ${store.location}. Wait for it. If it was killed, its lock expires within ${
@@ -224,7 +235,8 @@ async function waitUntilAlone (store: ObjectStore, key: string): Promise<Other[]
 
 /** @throws {InvalidArgumentError} naming the process that is writing to a backup, if there is one */
 export async function checkUnlocked (store: ObjectStore): Promise<void> {
-  const holder = (await othersOf(store, '')).find(({ isLive }) => isLive)
+  const others = await othersOf(store)
+  const holder = others.find(({ isLive }) => isLive) ?? await renewedAmong(store, others)
   if (holder != null) {
     throw new InvalidArgumentError(
       `The cluster can't be restored while ${
@@ -240,16 +252,36 @@ function nameOf ({ pid, host }: Holder): string {
   return pid == null ? 'another process' : `process ${pid} on ${String(host)}`
 }
 
-async function othersOf (store: ObjectStore, own: string): Promise<Other[]> {
+/**
+ * Returns a holder whose lock only seems to have expired, because this host's clock is ahead of the store's. A caller
+ * without a lock file can't read the store's clock, so this waits for the next renewal.
+ */
+async function renewedAmong (store: ObjectStore, expired: readonly Other[]): Promise<Other | undefined> {
+  const doubtful = expired.filter(other =>
+    !isVisible(other) && other.isReleased !== true && systemClock.nowMicros() / 1000 - other.modifiedMs < SKEW_MS
+  )
+  if (doubtful.length === 0) {
+    return undefined
+  }
+  await systemClock.delay(1.5 * RENEW_MS)
+
+  return (await othersOf(store)).find(({ key, modifiedMs, isReleased }) =>
+    isReleased !== true && doubtful.some(before => before.key === key && before.modifiedMs < modifiedMs)
+  )
+}
+
+async function othersOf (store: ObjectStore, own?: OwnFile): Promise<Other[]> {
+  const ownAgeMs = own?.ageMs() ?? 0
+  const listed = await Array.fromAsync(store.list(PREFIX))
+  const ownMs = listed.find(({ key }) => key === own?.key)?.modifiedMs
+  const nowMs = ownMs == null ? systemClock.nowMicros() / 1000 : ownMs + ownAgeMs
   const others: Other[] = []
-  for await (const { key, modifiedMs } of store.list(PREFIX)) {
-    const bytes = key === own || !key.endsWith('.json') ? undefined : await store.get(key)
+  for (const { key, modifiedMs } of listed) {
+    const bytes = key === own?.key || !key.endsWith('.json') ? undefined : await store.get(key)
     if (bytes != null) {
       const holder = holderIn(bytes)
-      const isLive = isVisible(holder)
-        ? await isRunning(holder as ProcessMark)
-        : systemClock.nowMicros() / 1000 - modifiedMs < EXPIRY_MS
-      others.push({ ...holder, key, isLive: isLive && holder.isReleased !== true })
+      const isLive = isVisible(holder) ? await isRunning(holder as ProcessMark) : nowMs - modifiedMs < EXPIRY_MS
+      others.push({ ...holder, key, modifiedMs, isLive: isLive && holder.isReleased !== true })
     }
   }
 

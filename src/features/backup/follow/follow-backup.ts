@@ -13,13 +13,14 @@ import { BACKUP_RIGHTS } from '../../../cluster/state/backups.js'
 import { readMarker } from '../../archive/store/layout.js'
 import { openStore } from '../../archive/store/open-store.js'
 import { BackupFolder } from '../folder/backup-folder.js'
-import { RUN_OPTIONS } from '../backup.js'
+import { checkLasting, RUN_OPTIONS } from '../backup.js'
 import { CachingStore } from '../folder/caching-store.js'
 import { clusterWithRights } from '../copy/check-rights.js'
 import { lockFolder } from '../folder/folder-lock.js'
 import { isComplete } from '../folder/manifest.js'
 import { PauseBudget } from './pause-budget.js'
 import { Standby } from './standby.js'
+import type { ObjectStore } from '../../archive/store/object-store.js'
 import type { OptionTable } from '../../../base/options.js'
 import type { CoreClient } from '../../../client/core-client.js'
 import type { BackupOptions } from '../backup.js'
@@ -74,7 +75,8 @@ const FOLLOW_OPTIONS = new Options(
  * @throws {StreamUnavailableError} or another retryable error, if that last run fails or is incomplete
  * @throws {NotAllowedError} unless the client's key has the rights `observe` and `read` on all streams
  * @throws {InvalidArgumentError} if the location contains anything else, or another process writes to it
- * @throws {InvalidBackupError} if a file is damaged, or a restored cluster has taken the backup over
+ * @throws {InvalidBackupError} if a file is damaged, the last run has problems, or a restored cluster has taken the
+ *   backup over
  */
 export async function followBackup (
   client: CoreClient,
@@ -93,6 +95,7 @@ export async function followBackup (
 /** Decides when a standby runs, and which failures end it. */
 class StandbyLoop {
   readonly #client: CoreClient
+  readonly #uncached: ObjectStore
   readonly #store: CachingStore
   readonly #options: ReturnType<typeof FOLLOW_OPTIONS.of>
   #lock: FolderLock | undefined
@@ -101,7 +104,8 @@ class StandbyLoop {
 
   constructor (client: CoreClient, directory: string, options: ReturnType<typeof FOLLOW_OPTIONS.of>) {
     this.#client = client
-    this.#store = new CachingStore(openStore(directory), { isOnlyWriter: true })
+    this.#uncached = openStore(directory)
+    this.#store = new CachingStore(this.#uncached, { isOnlyWriter: true })
     this.#options = options
   }
 
@@ -151,6 +155,7 @@ class StandbyLoop {
         [`the last run, ${last.run}, may lack records of ${lacked.join(', ')}. Back up again before a planned switch`]
       )
     }
+    checkLasting(last.run, last.problems)
 
     return last
   }
@@ -183,13 +188,14 @@ class StandbyLoop {
     const claimed = await BackupFolder.claim(store, cluster, client.trustKeys)
     this.#lock ??= await lockFolder(store)
     const folder = claimed.under(this.#lock)
+    const uncached = claimed.under({ store: this.#uncached })
     const onRun = (written: StandbyRun, moment: Date | undefined): void => {
       this.#moment = moment
       onStatus?.({ moment, written })
     }
 
     return await Standby.open(
-      { ...this.#options, client, store, folder, lock: this.#lock, moment: this.#moment, onRun },
+      { ...this.#options, client, store, folder, uncached, lock: this.#lock, moment: this.#moment, onRun },
       signal
     )
   }

@@ -55,12 +55,23 @@ const denseForms = [
       'Move the assignment into a statement of its own. Only `return this.#x ??= …` may assign inside an expression.'
   }
 ]
+/** matches a text that ends within a command */
+const IN_COMMAND = /(?<!complete -c )catenary( [^\s`]*[^\s.,:;"`])* '?$/
+const unquotedCommand = {
+  selector: [
+    `TemplateLiteral:not(TaggedTemplateExpression[tag.name="shell"] > *) > [tail=false][value.cooked=${IN_COMMAND}]`,
+    `BinaryExpression[operator="+"] > Literal.left[value=${IN_COMMAND}]`,
+    'CallExpression[callee.property.name="join"] > .callee > ArrayExpression > Literal[value=/^catenary [a-z]/]'
+  ].join(', '),
+  message: "A pasted command must not run a part of a user's name: build it with the tag `shell` (src/base/shell.ts)."
+}
+const sourceForms = [...denseForms, unquotedCommand]
 const uncountedBuffer = {
   selector: 'MemberExpression[object.name="Buffer"][property.name=/^(allocUnsafe|allocUnsafeSlow|concat)$/]',
   message: 'Buffers that are not counted cause full garbage collections: use the functions of src/base/garbage.ts.'
 }
 const currentDate = { selector: 'NewExpression[callee.name="Date"][arguments.length=0]', message: clockMessage }
-const simulatedSyntax = [anySignal, race, abortListener, ...denseForms, currentDate]
+const simulatedSyntax = [anySignal, race, abortListener, ...sourceForms, currentDate]
 const skippedTest = {
   selector:
     'MemberExpression:matches([object.name=/^(it|describe|context)$/], [object.type="ThisExpression"])[property.name="skip"]',
@@ -108,10 +119,10 @@ export default defineConfig({
       files: ['src/**/*.ts'],
       rules: {
         'no-console': 'error',
-        'eslint-js/no-restricted-syntax': ['error', anySignal, race, abortListener, ...denseForms]
+        'eslint-js/no-restricted-syntax': ['error', anySignal, race, abortListener, ...sourceForms]
       }
     },
-    { files: ['src/**/*.tsx'], rules: { 'eslint-js/no-restricted-syntax': ['error', ...denseForms] } },
+    { files: ['src/**/*.tsx'], rules: { 'eslint-js/no-restricted-syntax': ['error', ...sourceForms] } },
     // time and chance come from the clock, so that a run can be simulated
     {
       files: [
@@ -176,7 +187,7 @@ export default defineConfig({
     // creates keys and cluster files for a user, outside of any simulation
     { files: ['src/base/files/fresh-file.ts'], rules: { 'no-restricted-imports': 'off' } },
     // where they are
-    { files: ['src/base/abort.ts'], rules: { 'eslint-js/no-restricted-syntax': ['error', anySignal, ...denseForms] } },
+    { files: ['src/base/abort.ts'], rules: { 'eslint-js/no-restricted-syntax': ['error', anySignal, ...sourceForms] } },
     // the command line prints its output
     { files: ['src/cli/**/*.ts'], rules: { 'no-console': 'off' } },
     { files: ['scripts/**/*.ts'], rules: { 'eslint-js/no-restricted-syntax': ['error', chosenAwait] } },

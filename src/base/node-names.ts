@@ -1,5 +1,5 @@
-/** matches an Ed25519 peer id, except at the end of a multiaddr or in parentheses */
-const PEER_ID = /(?<![\w/(])12D3KooW[1-9A-HJ-NP-Za-km-z]{44}\b/g
+/** matches an Ed25519 peer id, except at the end of a multiaddr, in parentheses, or in a suggested command */
+const PEER_ID = /(?<![\w/(])(?=12D3KooW)(?<!catenary(?: \S*[^\s.,:;]){1,12} )12D3KooW[1-9A-HJ-NP-Za-km-z]{44}\b/g
 
 /** Returns the name of the node with this peer id; undefined if it is unknown, or not a node. */
 export type NameOfNode = (peerId: string) => string | undefined

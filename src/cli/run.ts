@@ -6,6 +6,7 @@ import { exitCodeOf, Output } from './output/terminal.js'
 import { orUsageError, UsageError } from './syntax/usage-error.js'
 import { formatCount } from '../base/format-count.js'
 import { learnKeyNames } from './options/key-arguments.js'
+import { shell } from '../base/shell.js'
 import type { Client } from '../api/surface.js'
 import type { Backend } from './backend.js'
 import type { ClusterContext, Command, CommonOptions } from './command.js'
@@ -115,9 +116,7 @@ async function explainFailure (
       ...(where.peer ?? []).flatMap(peer => ['--peer', peer])
     ]
     output.note(
-      `context ${where.context} knows a newer state of its cluster than the nodes. If the cluster was restored from a backup, create the context again: ${
-        ['catenary context add', where.context, ...options].join(' ')
-      }`
+      `context ${where.context} knows a newer state of its cluster than the nodes. If the cluster was restored from a backup, create the context again: ${shell`catenary context add ${where.context} ${options}`}`
     )
   }
   if (keyFile != null && err instanceof NotAllowedError) {

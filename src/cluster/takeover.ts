@@ -7,6 +7,7 @@ import { NodeNeededError } from '../base/errors.js'
 import { KeyedJob } from '../actors/runtime/keyed-job.js'
 import { partOf } from './state/catalog-state.js'
 import { members } from './state/members.js'
+import { shell } from '../base/shell.js'
 import type { WorkOutcome } from '../actors/runtime/keyed-job.js'
 import type { Clock } from '../base/clock.js'
 import type { Logger } from '../base/log.js'
@@ -50,7 +51,7 @@ export class Takeover extends KeyedJob<string> {
         obstacle == null
           ? ''
           : `: ${obstacle.segments.join('; ')}. If only that node had the data, start it again, or give the data up ` +
-            `with: catenary node remove ${name} --force --accept-loss`
+            `with: ${shell`catenary node remove ${name} --force --accept-loss`}`
       }`
     })
   }

@@ -554,7 +554,7 @@ describe('a share group', () => {
       await site.operator.createStream('hidden', { content: 'records' })
       await site.consumer('hidden', { group: 'stuck' })
       const stranger = await site.login({ rights: ['join'], streams: 'stuck' })
-      for (const [client, name] of [[site.worker, 'hidden'], [stranger.client, '<a topic of the group>']] as const) {
+      for (const [client, name] of [[site.worker, 'hidden'], [stranger.client, "'<a topic of the group>'"]] as const) {
         const kafka = await site.coordinator('stuck', client)
         const { results } = await kafka.ask('DeleteGroups', 3, { groupsNames: ['stuck'] })
         expect(results![0]!.errorMessage).to.include(`catenary grant @nodes admin ${name}`)

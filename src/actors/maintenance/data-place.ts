@@ -23,7 +23,7 @@ export interface PlaceEntry extends Pick<StatedPlace, 'kind' | 'state'> {
   readonly about?: StreamId
   /**
    * What was destroyed, or what is left, and the action it needs. It must not name a stream, because the reader may not
-   * be allowed to know of it. `THE_STREAM` stands for the name of `about`.
+   * be allowed to know of it. In a command, `THE_STREAM` stands for the name of `about`.
    */
   readonly detail: string
   /** when the wait ends, or the data is no longer kept. The report adds ", until" and this time to `detail` */
@@ -43,7 +43,7 @@ export interface PlaceEntry extends Pick<StatedPlace, 'kind' | 'state'> {
 }
 
 /** In the `detail` of an entry, this is replaced by the name of the whole stream that has the data. */
-export const THE_STREAM = '<stream>'
+export const THE_STREAM = '%STREAM%'
 
 /**
  * Describes the versions with erased data that a bucket keeps.

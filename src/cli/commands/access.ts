@@ -11,6 +11,7 @@ import { learnKeyNames, resolveKey } from '../options/key-arguments.js'
 import { UsageError } from '../syntax/usage-error.js'
 import { nodeInTable } from '../output/addresses.js'
 import { grantRows } from '../../access/grant-rows.js'
+import { shell } from '../../base/shell.js'
 import type { Entry } from '../../access/entries.js'
 
 export const command = defineCommand('access [about]', 'show effective permissions and their source', {
@@ -48,7 +49,9 @@ export const command = defineCommand('access [about]', 'show effective permissio
       await client.status({ signal: terminal.interrupt }) // The client learns the names of the nodes from this call.
     }
     if (key == null && about != null && [...output.keyNames.values()].includes(about)) {
-      output.note(`this is about the stream ${about}. For the key with that name, run: catenary access --for ${about}`)
+      output.note(
+        `this is about the stream ${about}. For the key with that name, run: ${shell`catenary access --for ${about}`}`
+      )
     }
     // A key without a name keeps its whole peer id, which `revoke` needs.
     const shown = (peer: string): string => output.nameOf(peer) == null ? peer : nodeInTable(peer, output)

@@ -15,6 +15,7 @@ import { expiresOption } from '../options/ticket-options.js'
 import { UsageError } from '../syntax/usage-error.js'
 import { learnKeyNames, resolveKeys } from '../options/key-arguments.js'
 import { onlyGiven } from '../../base/undefined-options.js'
+import { shell } from '../../base/shell.js'
 import type { ClusterFile, NodeLayout } from '../../node/start/cluster-file.js'
 import type { ClusterInitArguments, RestoreArguments } from '../options/layout.js'
 import type { Output, Terminal } from '../output/terminal.js'
@@ -242,8 +243,8 @@ export async function clusterInit (options: ClusterInitArguments, terminal: Term
       ? `Copy ${CLUSTER_FILE} to each host, and each node's data directory only to its own host, because it contains the node's private key. On each host, run:`
       : 'Start each node:',
     isElsewhere
-      ? `catenary node --cluster ${CLUSTER_FILE} --data node-1`
-      : `catenary node --cluster ${shown(resolve(folder, CLUSTER_FILE))} --data ${shown(nodeFolder(folder, 0))}`,
+      ? shell`catenary node --cluster ${CLUSTER_FILE} --data node-1`
+      : shell`catenary node --cluster ${shown(resolve(folder, CLUSTER_FILE))} --data ${shown(nodeFolder(folder, 0))}`,
     ''
   ])
   await output.result({
@@ -280,7 +281,7 @@ async function restored (
   )
   const trust = (cluster.trustKeys ?? []).map(peerId => ` --trust-key ${peerId}`).join('')
   const clusterFile = resolve(folder, CLUSTER_FILE)
-  const restore = `catenary restore ${backup} --peer ${clusterFile} --key ${key?.file ?? keyFile}${trust}`
+  const restore = shell`catenary restore ${backup} --peer ${clusterFile} --key ${key?.file ?? keyFile} ${trust}`
 
   return {
     cluster,

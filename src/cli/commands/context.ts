@@ -4,6 +4,7 @@ import { defineCommand } from '../command.js'
 import { writeContexts } from '../contexts.js'
 import { makeTable } from '../output/table.js'
 import { orUsageError, UsageError } from '../syntax/usage-error.js'
+import { shell } from '../../base/shell.js'
 import type { Context, Contexts } from '../../api/find-cluster.js'
 import type { Terminal } from '../output/terminal.js'
 import type { Syntax } from '../syntax/syntax.js'
@@ -28,7 +29,7 @@ export const command = defineCommand('context', 'save the addresses and keys of 
           `saved context ${name}${
             used == null
               ? ', which is now the default'
-              : `. To use it, pass --context ${name}, or make it the default: catenary context use ${name}`
+              : `. To use it, pass --context ${name}, or make it the default: ${shell`catenary context use ${name}`}`
           }`
         ])
       }

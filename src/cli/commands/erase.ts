@@ -25,6 +25,9 @@ import { formatCount, formatTime } from '../syntax/sizes.js'
 import { UsageError } from '../syntax/usage-error.js'
 import { selectHeaderOption, whereOf } from '../options/record-selection.js'
 import { selectionOf } from '../../client/selection.js'
+import { NOTHING_FOUND } from '../../chain/proofs/erasure-report.js'
+import { readRecordList } from '../input/record-list.js'
+import { shell } from '../../base/shell.js'
 import type { Selector } from '../../chain/records/selector.js'
 import type { SelectionArguments } from '../options/record-selection.js'
 import type { Height } from '../../chain/index.js'
@@ -150,7 +153,9 @@ export const eraseCommand = defineCommand<EraseArguments>(
 async function noteRemoved (name: string, { client, terminal, output }: ClusterContext): Promise<void> {
   const removed = await client.listRemoved({ signal: terminal.interrupt })
   for (const { stream } of removed.filter(one => one.name === name)) {
-    output.note(`this doesn't cover a removed stream with the same name. For that: catenary stream erase ${stream} …`)
+    output.note(
+      `this doesn't cover a removed stream with the same name. For that: ${shell`catenary stream erase ${stream} …`}`
+    )
   }
 }
 
@@ -294,8 +299,8 @@ function nextStepOf ({ height, name, due, dueAt }: NamedErasure, awaited = name)
   const time = formatTime(dueAt)
 
   return due == null
-    ? `erasure ${height}: the data is destroyed at ${time}. To cancel it: catenary stream erase ${name} --cancel ${height}`
-    : `erasure ${height}: nodes are destroying the data. To wait for them: catenary stream erasures ${awaited} --wait`
+    ? `erasure ${height}: the data is destroyed at ${time}. To cancel it: ${shell`catenary stream erase ${name} --cancel ${height}`}`
+    : `erasure ${height}: nodes are destroying the data. To wait for them: ${shell`catenary stream erasures ${awaited} --wait`}`
 }
 
 /** Returns the blocks that the arguments name. With `--searched`, they count as the result of a search. */
@@ -405,5 +410,5 @@ async function cancelErasure (
       return
     }
   }
-  throw new Error(`${name} has no erasure ${erasure}. To list its erasures: catenary stream erasures ${name}`)
+  throw new Error(`${name} has no erasure ${erasure}. To list its erasures: ${shell`catenary stream erasures ${name}`}`)
 }

@@ -12,6 +12,7 @@ import { UnfinishedError } from '../output/unfinished-error.js'
 import { UsageError } from '../syntax/usage-error.js'
 import { compareSegments } from '../output/segment-order.js'
 import { UNLISTED } from '../../protocols/admin/unlisted-places.js'
+import { shell } from '../../base/shell.js'
 import type { Client, NeededSegment, StopOptions } from '../../api/surface.js'
 import type { ClusterContext } from '../command.js'
 import type { Output } from '../output/terminal.js'
@@ -70,7 +71,7 @@ export const command = defineCommand('node', 'run a node until Ctrl-C, or manage
         await client.cluster.drain(peerId, { signal: terminal.interrupt })
         await output.result(
           { node: peerId, draining: true },
-          `draining ${output.named(peerId)}. To see the progress: catenary node info ${id}`
+          `draining ${output.named(peerId)}. To see the progress: ${shell`catenary node info ${id}`}`
         )
         const nodes = await client.cluster.nodes({ signal: terminal.interrupt })
         const left = nodes.filter(({ draining, lost }) => draining == null && lost == null).length

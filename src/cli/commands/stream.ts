@@ -23,6 +23,7 @@ import { alterCommand, createCommand } from './create-and-alter.js'
 import { showStream } from './show-stream.js'
 import { verifyCommand } from './verify-command.js'
 import { learnKeyNames } from '../options/key-arguments.js'
+import { shell } from '../../base/shell.js'
 import type { Client, From } from '../../api/surface.js'
 import type { Output, Terminal } from '../output/terminal.js'
 
@@ -133,7 +134,9 @@ export const command = defineCommand('stream', 'create, list, alter, trim, erase
           `removed ${stream.name}${
             graceMs === 0
               ? ''
-              : `. To undo that within ${formatExactDuration(graceMs)}: catenary stream undelete ${stream.name}`
+              : `. To undo that within ${
+                formatExactDuration(graceMs)
+              }: ${shell`catenary stream undelete ${stream.name}`}`
           }`
         ])
       }
@@ -148,7 +151,7 @@ export const command = defineCommand('stream', 'create, list, alter, trim, erase
           }
           if (err instanceof StreamUnavailableError) {
             output.note(
-              `If the cluster was restored after ${name} was removed, continue with: catenary restore DIRECTORY --stream ${name}`
+              `If the cluster was restored after ${name} was removed, continue with: ${shell`catenary restore DIRECTORY --stream ${name}`}`
             )
           }
           throw err

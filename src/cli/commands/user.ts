@@ -7,6 +7,8 @@ import { defineCommand } from '../command.js'
 import { formatSize } from '../syntax/sizes.js'
 import { makeTable } from '../output/table.js'
 import { UsageError } from '../syntax/usage-error.js'
+import { inUtf8 } from '../../base/saved-text.js'
+import { shell } from '../../base/shell.js'
 import type { UserSummary } from '../../protocols/admin/service.js'
 import type { Terminal } from '../output/terminal.js'
 
@@ -57,7 +59,7 @@ export const command = defineCommand('user', 'manage the named users of Kafka cl
       run: ({ name }) => async ({ client, terminal, output }) => {
         await client.users.remove(name, { signal: terminal.interrupt })
         await output.summary({ name }, [`removed ${USER_PREFIX}${name}`])
-        output.note(`its permissions stay. To end them: catenary revoke '${USER_PREFIX}${name}' '*'`)
+        output.note(`its permissions stay. To end them: ${shell`catenary revoke ${USER_PREFIX + name} '*'`}`)
       }
     })
   ]

@@ -12,6 +12,7 @@ import { formatCount, formatSize } from '../syntax/sizes.js'
 import { UsageError } from '../syntax/usage-error.js'
 import { verifyPipelines } from './pipelines/pipeline.js'
 import { withStream } from '../options/stream-argument.js'
+import { shell } from '../../base/shell.js'
 import type { Stream, VerifyOptions, VerifyResult } from '../../api/surface.js'
 import type { Archive } from '../../features/backup/offline/index.js'
 import type { Output, Terminal } from '../output/terminal.js'
@@ -226,7 +227,7 @@ async function verifyStream<Result extends VerifyResult> (
     ...(result.erased > 0
       ? [
         `the data of ${formatCount(result.erased, 'record')} was erased`,
-        `not checked: whether those erasures were justified. To list them: catenary stream erasures ${name}`
+        `not checked: whether those erasures were justified. To list them: ${shell`catenary stream erasures ${name}`}`
       ]
       : []),
     ...(result.locked ? ['the stream is locked'] : []),

@@ -5,6 +5,8 @@ import { onOneLine, withVisibleControls } from '../../base/visible.js'
 import { AdvisedError, UnfinishedError } from './unfinished-error.js'
 import { UsageError } from '../syntax/usage-error.js'
 import { DataKeptError } from './erasure-outcome.js'
+import { describeThrown } from '../../base/describe-thrown.js'
+import { shell } from '../../base/shell.js'
 import type { Readable, Writable } from 'node:stream'
 import type { NameOfNode } from '../../base/node-names.js'
 import type { LogLevel } from '../../observe/levels.js'
@@ -166,7 +168,7 @@ function adviceOn (err: unknown): string[] {
 
   return owner == null || owner === ''
     ? ['to list the streams that you can see: catenary stream list. To create one: catenary stream create']
-    : [`to list the existing ones: catenary ${kind} list ${owner}`]
+    : [`to list the existing ones: ${shell`catenary ${kind} list ${owner}`}`]
 }
 
 /** Returns 2 for an invalid command line and for an erasure with kept data, and 1 for all other errors. */

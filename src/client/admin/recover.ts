@@ -29,6 +29,7 @@ import { CREATE_TIMEOUT_MS } from '../routing/router.js'
 import { chooseCut, logOf } from './choose-cut.js'
 import { offerSegments } from './offer-segments.js'
 import { askMember, MemberSource } from './stream-source.js'
+import { shell } from '../../base/shell.js'
 import type {
   CertifiedSeal,
   DescribedSegment,
@@ -310,7 +311,7 @@ export class Recoverer {
         throw err
       }
       throw new InvalidArgumentError(
-        `${name} can't be recovered while ${peerId} doesn't answer, because it may come back with more data. Try again once it runs. If it is permanently lost, remove it: catenary node remove ${peerId} --force`,
+        `${name} can't be recovered while ${peerId} doesn't answer, because it may come back with more data. Try again once it runs. If it is permanently lost, remove it: ${shell`catenary node remove ${peerId} --force`}`,
         { cause: err }
       )
     }
@@ -577,7 +578,7 @@ function checkDecided ({ name, cut: { undecided } }: RecoveryPlan): void {
   if (undecided != null) {
     const branches = undecided.map(({ name, signedEnd }) => `${name} below height ${signedEnd}`).join(', ')
     throw new InvalidArgumentError(
-      `${name} has several histories that may have receipts: ${branches}. Remove the node that has caused this, and name the one whose history continues: catenary stream recover ${name} --keep PEER_ID. The others are quarantined`
+      `${name} has several histories that may have receipts: ${branches}. Remove the node that has caused this, and name the one whose history continues: ${shell`catenary stream recover ${name} --keep PEER_ID`}. The others are quarantined`
     )
   }
 }

@@ -8,6 +8,7 @@ import { partOf } from './catalog-state.js'
 import { members } from './members.js'
 import { JOIN_SECRET } from './tickets.js'
 import { nodesOf } from '../../base/members.js'
+import { shell } from '../../base/shell.js'
 import type { Timestamp } from '../../chain/index.js'
 import type { CatalogState } from './catalog-state.js'
 
@@ -35,7 +36,7 @@ export function caveatsOf (state: CatalogState, at: Timestamp): string[] {
 
   return [
     secret != null &&
-    `Any node that has the join secret can admit a majority. After founding, run: catenary cluster withdraw ${secret.key}`,
+    `Any node that has the join secret can admit a majority. After founding, run: ${shell`catenary cluster withdraw ${secret.key}`}`,
     areNodesAdmins &&
     "Nodes are admins of streams, so each can trim, lock or remove these, and grant access to them. Unless Kafka's clients administer them, revoke that: catenary access shows the grants",
     active < NODES_MIN &&

@@ -10,6 +10,7 @@ import {
   wholeNameOf
 } from '../../chain/index.js'
 import { SHARE_PREFIX } from '../../chain/share-prefix.js'
+import { shell } from '../../base/shell.js'
 import type { CatenaryError } from '../../base/errors.js'
 import type { Settings, StreamId } from '../../chain/index.js'
 import type { NamedStream, Streams } from './named-stream.js'
@@ -171,7 +172,7 @@ export function checkNotLocked ({ name, isLockOrdered }: NamedStream): CatenaryE
 export class UnsignedGrowthError extends InvalidArgumentError {
   constructor (name: string, count: number) {
     super(
-      `No admin of ${name} has signed for ${count} partitions with these settings. Add them with: catenary stream alter ${name} --partitions ${count}`
+      `No admin of ${name} has signed for ${count} partitions with these settings. Add them with: ${shell`catenary stream alter ${name} --partitions ${count}`}`
     )
   }
 }

@@ -12,6 +12,7 @@ import { members } from './members.js'
 import { byNameOrAlias } from './partitions.js'
 import { streams } from './streams.js'
 import { passwordKey, users } from './users.js'
+import { shell } from '../../base/shell.js'
 import type { OperationName } from '../../access/acls.js'
 import type { Acl } from '../../chain/pb/catalog.pb.js'
 import type { ApplyContext } from './catalog-module.js'
@@ -123,7 +124,7 @@ function whyNoClient ({ user, isDenial }: Acl, part: PartOf): string | undefined
   }
   const key = [...part(keyNames).values()].find(({ name }) => name === user)
   if (key != null) {
-    const remedy = isDenial === true ? `${USER_PREFIX}${key.peer}` : `catenary grant ${user} RIGHTS PATTERN`
+    const remedy = isDenial === true ? `${USER_PREFIX}${key.peer}` : shell`catenary grant ${user} RIGHTS PATTERN`
     return `${user} is the name of a key. Use: ${remedy}. If you mean a user, set its password or rename the key first`
   }
 

@@ -6,6 +6,7 @@ import { Command } from './command.js'
 import { ago, count, day, size, time } from './format.js'
 import { JsonValue } from './json-value.js'
 import { MarkOf } from './marks.js'
+import { shell } from '../../base/shell.js'
 import type { JSX } from 'preact'
 import type { BlockDetail } from '../messages.js'
 import type { Format } from '../value.js'
@@ -146,7 +147,7 @@ function BlockFacts ({ block, token, name, isUtc, problem, saveProof }: BlockFac
         <>
           <dt>Read it</dt>
           <dd>
-            <Command text={`catenary fetch ${token}`} />
+            <Command text={shell`catenary fetch ${token}`} />
           </dd>
           <dt>Prove it</dt>
           <dd>

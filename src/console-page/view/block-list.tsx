@@ -7,6 +7,7 @@ import { count, counted, size, time } from './format.js'
 import { Loading } from './loading.js'
 import { MarkOf } from './marks.js'
 import { moveFocus } from './move-focus.js'
+import { shell } from '../../base/shell.js'
 import type { JSX, TargetedSubmitEvent } from 'preact'
 import type { BlockRow, StreamView } from '../messages.js'
 import type { Search } from './address.js'
@@ -137,7 +138,7 @@ function NoRows (
         : (
           <>
             {end === 0 ? 'The stream has no records yet.' : 'The stream has no records with data now.'}{' '}
-            <Command text={`echo hello | catenary append ${name}`} />
+            <Command text={`echo hello | ${shell`catenary append ${name}`}`} />
           </>
         )}
     </p>

@@ -6,6 +6,7 @@ import { Loading } from './loading.js'
 import { MarkOf } from './marks.js'
 import { Table } from './table.js'
 import { Unread } from './unread.js'
+import { shell } from '../../base/shell.js'
 import type { JSX } from 'preact'
 import type { GroupDetail, GroupRow, KafkaGroupRow, Listing } from '../messages.js'
 import type { StreamRow } from '../worker/overview.js'
@@ -186,7 +187,7 @@ function Group (
             <span aria-hidden='true'>▲</span> <strong>The group is paused:</strong> {paused}.
             {resumesItself ? ' It tries a record from time to time, and resumes once one succeeds.' : ''}
           </span>
-          <Command text={`catenary group resume ${of} ${group}`} />
+          <Command text={shell`catenary group resume ${of} ${group}`} />
         </div>
       )}
       {full === '' ? '' : (
@@ -262,7 +263,7 @@ function Members ({ info: { of, group }, members }: Pick<GroupDetail, 'info' | '
         labelledBy='members'
         rows={members}
         keyOf={({ session }) => session}
-        empty={<Command text={`catenary consume ${of} --group ${group}`} />}
+        empty={<Command text={shell`catenary consume ${of} --group ${group}`} />}
         columns={[
           {
             title: 'Member',
@@ -323,8 +324,8 @@ function DeadLetters (
       />
       {deadLetters.length === 0 ? '' : (
         <p class='actions'>
-          <Command text={`catenary group retry ${of} ${group} --all`} />{' '}
-          <Command text={`catenary group skip ${of} ${group} ${deadLetters[0]!.height}`} />
+          <Command text={shell`catenary group retry ${of} ${group} --all`} />{' '}
+          <Command text={shell`catenary group skip ${of} ${group} ${deadLetters[0]!.height}`} />
         </p>
       )}
     </section>

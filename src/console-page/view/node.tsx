@@ -9,6 +9,7 @@ import { METRICS } from './metrics.js'
 import { problemsOfNode } from './problems.js'
 import { wholeNodes } from './whole-nodes.js'
 import { hashOf } from './address.js'
+import { shell } from '../../base/shell.js'
 import type { JSX } from 'preact'
 import type { State } from './state.js'
 
@@ -86,7 +87,7 @@ export function NodePage (
       <Dashboard session={session} />
       <p class='actions'>
         <Command
-          text={`catenary node ${first.state === 'draining' ? 'resume' : 'drain'} ${first.name ?? first.peerId}`}
+          text={shell`catenary node ${first.state === 'draining' ? 'resume' : 'drain'} ${first.name ?? first.peerId}`}
         />
       </p>
     </main>

@@ -2,6 +2,7 @@
 import { hashOf } from './address.js'
 import { counted, DAY_MS, duration, size, titled } from './format.js'
 import { wholeNodes } from './whole-nodes.js'
+import { shell } from '../../base/shell.js'
 import type { GroupRow, Mark, PipelineRow } from '../messages.js'
 import type { NodeRow, StreamRow } from '../worker/overview.js'
 
@@ -69,7 +70,7 @@ export function problemsIn (
           unusuallyErased.length === 0 ? '' : ` in ${listed(unusuallyErased)}`
         } within the last 24 hours.`,
         text: 'It could not be canceled, or covers more than 10,000 records. If it is unexpected, a key was stolen.',
-        command: unusuallyErased.length === 0 ? undefined : `catenary stream erasures ${unusuallyErased[0]}`,
+        command: unusuallyErased.length === 0 ? undefined : shell`catenary stream erasures ${unusuallyErased[0]!}`,
         link: hashOf({ page: 'events' }),
         runbook: 'CatenaryErasureUnusual'
       }]
@@ -145,7 +146,7 @@ export function problemsIn (
         isSevere: false,
         title: `Pipeline ${name} to ${target} has stopped.`,
         text: `It is ${counted(lag, 'record')} behind ${source}.`,
-        command: `catenary pipeline list ${target}`,
+        command: shell`catenary pipeline list ${target}`,
         runbook: 'CatenaryPipelineStopped',
         link: hashOf({ page: 'pipelines' })
       })
@@ -436,7 +437,7 @@ function ofStreams (
     text: names.length === 1
       ? `${text}.`
       : `They are ${listed(names)}. ${text}.`,
-    command: `catenary stream info ${names[0]}`
+    command: shell`catenary stream info ${names[0]!}`
   }]
 }
 
@@ -451,7 +452,7 @@ function ofGroup ({ of, group, paused, deadLetters, oldestMs = 0 }: GroupRow): P
       isSevere: false,
       title: `${title} is paused:`,
       text: `${paused}.`,
-      command: `catenary group info ${of} ${group}`,
+      command: shell`catenary group info ${of} ${group}`,
       runbook: 'CatenaryGroupPaused'
     }]
   }
@@ -461,14 +462,14 @@ function ofGroup ({ of, group, paused, deadLetters, oldestMs = 0 }: GroupRow): P
       isSevere: false,
       title: `${title} has ${counted(deadLetters, 'dead letter')}.`,
       text: 'Its handler failed for them repeatedly.',
-      command: `catenary group dead-letters ${of} ${group}`,
+      command: shell`catenary group dead-letters ${of} ${group}`,
       runbook: 'CatenaryGroupDeadLetters'
     }],
     ...oldestMs < OLDEST_MS_MAX ? [] : [{
       isSevere: false,
       title: `${title} is ${duration(oldestMs)} behind.`,
       text: 'Its members are missing, too slow, or fail.',
-      command: `catenary group members ${of} ${group}`,
+      command: shell`catenary group members ${of} ${group}`,
       runbook: 'CatenaryGroupBehind'
     }]
   ]

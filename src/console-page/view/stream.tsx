@@ -17,6 +17,7 @@ import { grantRows } from '../../access/grant-rows.js'
 import { reportLines, reportOf } from '../../chain/proofs/erasure-report.js'
 import { erasureStateOf } from '../../client/admin/erasure-state.js'
 import { isMerged } from '../../protocols/admin/merged-erasure.js'
+import { shell } from '../../base/shell.js'
 import type { ComponentChildren, JSX } from 'preact'
 import type { BlockRow, StreamView } from '../messages.js'
 import type { ErasureReport } from '../../client/admin/erasure-reports.js'
@@ -145,7 +146,7 @@ export function StreamPage (props: StreamPageProps): JSX.Element {
               ? 'Writers wait until a master is elected.'
               : 'It needs a majority of its nodes, and too few of them answer this page.'}
           </span>
-          <Command text={`catenary stream info ${name}`} />
+          <Command text={shell`catenary stream info ${name}`} />
         </div>
       )}
       <Verdict stream={stream} invalid={invalid}>
@@ -247,7 +248,7 @@ function Erasures (
       />
       {statements.length === 0 ? '' : <pre>{reportLines(reportOf(statements)).join('\n')}</pre>}
       <p class='actions'>
-        <Command text={`catenary stream erasures ${name} --wait`} />
+        <Command text={shell`catenary stream erasures ${name} --wait`} />
       </p>
     </section>
   )
@@ -289,7 +290,7 @@ function Permissions (
         ]}
       />
       <p class='actions'>
-        <Command text={`catenary grant PEER read ${name}`} /> <Command text={`catenary access ${name}`} />
+        <Command text={shell`catenary grant PEER read ${name}`} /> <Command text={shell`catenary access ${name}`} />
       </p>
     </section>
   )
@@ -341,7 +342,7 @@ function SettingsOf (
         ))}
       </dl>
       <p class='actions'>
-        <Command text={id} /> <Command text={`catenary stream info ${name}`} />
+        <Command text={id} /> <Command text={shell`catenary stream info ${name}`} />
       </p>
     </section>
   )

@@ -4,6 +4,7 @@ import { count, counted, day, time } from './format.js'
 import { MarkOf } from './marks.js'
 import { Table } from './table.js'
 import { textsOf } from './texts.js'
+import { shell } from '../../base/shell.js'
 import type { ComponentChildren, JSX } from 'preact'
 import type { TableValues } from '../messages.js'
 import type { Place, StreamPlace } from './address.js'
@@ -77,7 +78,7 @@ function whyEmpty (name: string, values: TableValues | undefined, find: string):
   return (
     <>
       {find === '' ? '' : 'This key has no value. '}The table is too large to list here, so type a whole key.{' '}
-      <Command text={`catenary table list ${name}`} />
+      <Command text={shell`catenary table list ${name}`} />
     </>
   )
 }

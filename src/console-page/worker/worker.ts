@@ -16,6 +16,7 @@ import { watchValues } from './table-values.js'
 import { watchWhole } from './whole-watch.js'
 import { ANY_HORIZON } from '../../client/read/stream-reads.js'
 import { PartHandle } from '../../features/pipelines/client/pipeline-handle.js'
+import { shell } from '../../base/shell.js'
 import type { FromWorker, FullCheck, Invalid, Lineage, TableValues, ToWorker } from '../messages.js'
 import type { Place, StreamPlace } from '../view/address.js'
 import type { Connected } from './connect.js'
@@ -73,8 +74,8 @@ async function grantFor (err: unknown, stream?: string): Promise<string | undefi
   const { user } = await connected
 
   return stream == null
-    ? `catenary grant ${user} observe,read '*'`
-    : `catenary grant ${user} ${err.right ?? 'read'} ${stream}`
+    ? shell`catenary grant ${user} observe,read '*'`
+    : shell`catenary grant ${user} ${err.right ?? 'read'} ${stream}`
 }
 
 async function fail (
@@ -131,7 +132,7 @@ async function open (base: URL, pinned: string | undefined): Promise<Session> {
       postToPage({ type: 'cluster', nodes, streams, rates })
     },
     onNoHistory: () => {
-      postToPage({ type: 'missing', what: 'rates', command: `catenary grant ${connected.user} observe '*'` })
+      postToPage({ type: 'missing', what: 'rates', command: shell`catenary grant ${connected.user} observe '*'` })
     }
   })
 

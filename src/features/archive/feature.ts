@@ -68,7 +68,7 @@ async function checkNotArchived (
   if (catalog.archivedBelow(stream) > (segments.firstKept(stream)?.number ?? 0)) {
     throw new InvalidArgumentError(
       `${catalog.nameOf(stream)} can't be compacted, because it has archived segments. ${
-        howToGet('--compact', settings, false)
+        howToGet(['--compact'], settings, false)
       }`
     )
   }

@@ -10,6 +10,7 @@ import { partitionOfKey } from '../../chain/records/partitioner.js'
 import { checkPlacedKeys } from '../../protocols/find/service.js'
 import { adminsFor, askedOf } from '../logins/own-streams.js'
 import { HttpError } from './problem.js'
+import { shell } from '../../base/shell.js'
 import type { Asked, Right } from '../../access/rights.js'
 import type { LRUCache } from '../../base/lru-cache.js'
 import type { Settings, StreamId } from '../../chain/index.js'
@@ -169,8 +170,8 @@ export class Streams {
       }
       const action = right === 'append' ? 'append to' : 'administer'
       const command = right === 'append'
-        ? `catenary grant ${NODES} append ${name}`
-        : `catenary grant ${NODES} admin ${name}`
+        ? shell`catenary grant ${NODES} append ${name}`
+        : shell`catenary grant ${NODES} admin ${name}`
       throw new HttpError(
         403,
         `The nodes may not ${action} ${name} for HTTP clients. An admin allows it with: ${command}`

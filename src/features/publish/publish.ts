@@ -37,6 +37,7 @@ import { cosign } from './witnesses.js'
 import { heightAfter, indexOf, readRecoveries, writeRecoveries } from './logged-recoveries.js'
 import { partsOf } from '../../client/partitions/partitions.js'
 import { formatCount } from '../../base/format-count.js'
+import { shell } from '../../base/shell.js'
 import type { Height, Receipt, Recovery, Signer } from '../../chain/index.js'
 import type { OptionTable } from '../../base/options.js'
 import type { Partition } from '../../client/partition.js'
@@ -234,7 +235,7 @@ function checkPublishable (stream: Partition): void {
   }
   if ((stream.settings.compact?.minLagMs ?? Infinity) < COMPACT_LAG_MS) {
     throw new InvalidArgumentError(
-      `publish: ${stream.name} could be compacted before its records are published. First run: catenary stream alter ${stream.name} --min-lag 1h`
+      `publish: ${stream.name} could be compacted before its records are published. First run: ${shell`catenary stream alter ${stream.name} --min-lag 1h`}`
     )
   }
 }

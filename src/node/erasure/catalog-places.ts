@@ -10,6 +10,8 @@ import { hasMissedRecords, returns } from '../../cluster/state/returns.js'
 import { isFoundedByFormer } from '../../former/cluster/former-catalog.js'
 import { NOTHING_SEARCHED } from '../../protocols/admin/nothing-searched.js'
 import { UNLISTED } from '../../protocols/admin/unlisted-places.js'
+import { KEPT_TOMBSTONE } from './covered-request.js'
+import { shell } from '../../base/shell.js'
 import type { DataPlace, PlaceEntry } from '../../actors/maintenance/data-place.js'
 import type { StreamHeads } from '../../actors/sealed/stream-heads.js'
 import type { StreamId } from '../../chain/index.js'
@@ -20,7 +22,7 @@ import type { CoveredRequest } from './covered-request.js'
 import type { MergedRequests } from './merged-requests.js'
 
 const SAME_REFERENCE = 'with the same reference (if it has none: erasure-NUMBER)'
-const ERASE_COMMAND = `catenary stream erase ${THE_STREAM} ${SAME_REFERENCE}. ` +
+const ERASE_COMMAND = `${shell`catenary stream erase ${THE_STREAM}`} ${SAME_REFERENCE}. ` +
   'Without a key or a header, add --searched'
 const ERASE_THERE = `Find them, and run ${ERASE_COMMAND}`
 const TRIM_THERE = `${ERASE_THERE}. If they aren't erasable, trim them first`
@@ -77,7 +79,7 @@ export class Requests implements DataPlace {
     const unrepeated = [...partial.values()].filter(({ repeatedBy }) => repeatedBy == null)
 
     return unrepeated.flatMap(({ height: request, stream, reference }): PlaceEntry[] => {
-      const option = `--reference ${reference}`
+      const option = shell`--reference ${reference}`
       const detail = `its erasure hasn't reached all records. Unless its command still runs, repeat it with ${option}`
       const place = { kind: 'stream', stream, state: 'action', detail } as const
       if (all.has(request)) {
@@ -283,7 +285,8 @@ const UNLISTED_PLACES: PlaceEntry = {
   kind: 'node',
   name: 'the former nodes, backups and archives that are newer than the restored backup',
   state: 'action',
-  detail: `the cluster can't list them. An operator has to wipe or delete any, and run catenary node forget ${UNLISTED}`
+  detail:
+    `the cluster can't list them. An operator has to wipe or delete any, and run ${shell`catenary node forget ${UNLISTED}`}`
 }
 
 const UNLISTED_BY_FORMER: PlaceEntry = {
@@ -291,7 +294,7 @@ const UNLISTED_BY_FORMER: PlaceEntry = {
   name: 'other backups of 0.4.0, and the results of its deleted groups and untraced pipelines',
   state: 'action',
   detail:
-    `the cluster can't list them. An operator has to delete or erase any, and run catenary node forget ${UNLISTED}`
+    `the cluster can't list them. An operator has to delete or erase any, and run ${shell`catenary node forget ${UNLISTED}`}`
 }
 
 const FORMER_ARCHIVE: PlaceEntry = {
@@ -322,7 +325,7 @@ export class FormerNodes implements DataPlace {
       if (formerHosts.has(peerId)) {
         return { kind: 'node', name: `the former cell ${name}`, state: 'waiting', detail: 'its node deletes its files' }
       }
-      const detail = `an operator has to wipe its disk, and run catenary node forget ${peerId}`
+      const detail = `an operator has to wipe its disk, and run ${shell`catenary node forget ${peerId}`}`
 
       return { kind: 'node', name: `the former node ${name}`, state: 'action', detail }
     })

@@ -10,6 +10,9 @@ import { AwaitedStreams, Backups, FormerNodes, Requests, Targets } from './catal
 import { ErasureCoverage, reportedErasures } from './erasure-coverage.js'
 import { MergedRequests } from './merged-requests.js'
 import { dueErasureAt } from '../services/erasures.js'
+import { NOTHING_FOUND } from '../../chain/proofs/erasure-report.js'
+import { NOTHING_SEARCHED } from '../../protocols/admin/nothing-searched.js'
+import { shell } from '../../base/shell.js'
 import type { Erasure } from '../../cluster/state/erasures.js'
 import type { Access } from '../../access/access.js'
 import type { DataPlace, PlaceEntry } from '../../actors/maintenance/data-place.js'
@@ -135,7 +138,8 @@ export class ErasureReporter {
     const wholeName = isVisible ? this.#wholeNameOf(about) : `a hidden stream (${whole.slice(0, HIDDEN_ID_LENGTH)})`
     const name = entry.name ?? (about === root ? catalog.ownNameOf(root) ?? root : wholeName)
     // The name of a pipeline says as much as that of its target.
-    const detail = state === 'done' && !isVisible ? 'the copies' : entry.detail.replaceAll(THE_STREAM, () => wholeName)
+    const word = shell`${wholeName}`
+    const detail = state === 'done' && !isVisible ? 'the copies' : entry.detail.replaceAll(THE_STREAM, () => word)
     const only = isSelective && concerned.length <= LEFT_MAX ? concerned.map(({ height }) => height) : []
 
     return { kind, name, state, detail, until, isOwn, since, only }

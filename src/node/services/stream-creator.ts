@@ -43,6 +43,8 @@ import { companionShardsMin } from '../../cluster/state/stream-checks.js'
 import { quotaOwnerOf } from '../../cluster/state/stream-quotas.js'
 import { inCell } from '../../placement/holders.js'
 import { formatCount } from '../../base/format-count.js'
+import { shell, whyUnsafeName } from '../../base/shell.js'
+import { pipelineOfStream } from '../../chain/stream-kinds.js'
 import type { Access } from '../../access/access.js'
 import type { ShardManager } from '../../actors/lifecycle/shard-manager.js'
 import type { ShardPeers } from '../../actors/ports.js'
@@ -125,6 +127,10 @@ export class StreamCreator {
     const count = partitionCountOf(settings)
     const draft = { settings, creator, nonce, assignments }
     this.#checkRequest(draft)
+    // Kafka has its own rules for the names of topics.
+    if (kafkaConfigs == null && catalog.byName(settings.name) == null) {
+      checkNewName(settings.name)
+    }
     if (catalog.byName(settings.name) == null) {
       await this.#admit(draft)
       if (count === 1 && assignments == null) {
@@ -297,9 +303,9 @@ export class StreamCreator {
     if (willIndex ?? all.some(({ keyIndex }) => keyIndex === true)) {
       const { name, compact } = all[0]!
       throw new InvalidArgumentError(
-        `${name} can't get more partitions, because it has a key index: all records of a key, and its tombstone, must stay in one partition. Copy it into a stream with enough partitions: catenary stream create NEW ${
+        `${name} can't get more partitions, because it has a key index: all records of a key, and its tombstone, must stay in one partition. Copy it into a stream with enough partitions: ${shell`catenary stream create NEW ${
           compact == null ? '--key-index' : '--compact'
-        } --partitions ${count}, and then catenary pipe ${name} NEW --name copy`
+        } --partitions ${count}`}, and then ${shell`catenary pipe ${name} NEW --name copy`}`
       )
     }
     await this.#options.features.checkGrowth(partitions[0]!.stream)
@@ -561,4 +567,12 @@ function whyNotGrow (count: number, wanted: number, unfinished: number): string 
   }
 
   return undefined
+}
+
+/** The name of a pipeline's stream begins with that of its target, which may be older than this rule. */
+function checkNewName (name: string): void {
+  const reason = whyUnsafeName(kindOf(name).name === 'pipeline' ? pipelineOfStream(name) : name)
+  if (reason != null) {
+    throw new InvalidArgumentError(`Can't create ${name}: ${reason}`)
+  }
 }

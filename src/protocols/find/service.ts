@@ -1,5 +1,6 @@
 import { InvalidArgumentError } from '../../base/errors.js'
 import { sha256, toHex, wholeNameOf, whyNotIndexedHeaders } from '../../chain/index.js'
+import { shell } from '../../base/shell.js'
 import type { Settings } from '../../chain/index.js'
 import type { Selector } from '../../chain/records/selector.js'
 import type { FindAnswer } from './find.pb.js'
@@ -27,7 +28,7 @@ export function checkKeyIndex (settings: Settings, mayGetOne?: () => boolean, se
   }
   const names = [...new Set(selector.flat().flatMap(({ header }) => header ?? []))]
   const mayIndexAll = names.length > 0 && whyNotIndexedHeaders({ indexedHeaders: names, keyIndex: true }) == null
-  const flag = mayIndexAll ? `--indexed-headers ${names.join()}` : '--key-index'
+  const flag = mayIndexAll ? ['--indexed-headers', names.join()] : ['--key-index']
 
   throw new InvalidArgumentError(
     `Stream ${wholeNameOf(settings)} has no key index. ${howToGet(flag, settings, mayGetOne?.())}`
@@ -45,7 +46,7 @@ export function whyNotIndexed (selector: Selector, settings: Settings): InvalidA
   const names = [...indexedHeaders, term.header!]
   const obstacle = whyNotIndexedHeaders({ indexedHeaders: names, keyIndex: true, compact })
   const remedy = obstacle == null
-    ? `To index it: catenary stream alter ${name} --indexed-headers ${names.join()}`
+    ? `To index it: ${shell`catenary stream alter ${name} --indexed-headers ${names.join()}`}`
     : `It can't be added: ${obstacle}`
 
   return new InvalidArgumentError(`Stream ${name} doesn't index the header ${JSON.stringify(term.header)}. ${remedy}`)
@@ -59,22 +60,22 @@ export function checkPlacedKeys (partitions: ReadonlyArray<{ readonly settings: 
   ) {
     const name = wholeNameOf(partitions[0]!.settings)
     throw new InvalidArgumentError(
-      `The table ${name} can only be viewed and watched, because its writers may put a key into any partition. To check its keys, and refuse misplaced ones from now on: catenary stream alter ${name} --key-index`
+      `The table ${name} can only be viewed and watched, because its writers may put a key into any partition. To check its keys, and refuse misplaced ones from now on: ${shell`catenary stream alter ${name} --key-index`}`
     )
   }
 }
 
 /** Returns the remedy for a missing setting. @param mayAlter - whether `alter` would accept it; undefined if unknown */
-export function howToGet (flag: string, settings: Settings, mayAlter?: boolean): string {
+export function howToGet (flag: readonly string[], settings: Settings, mayAlter?: boolean): string {
   const name = wholeNameOf(settings)
-  const alter = `catenary stream alter ${name} ${flag}`
-  const copy = `catenary stream create NEW ${flag}, and then catenary pipe ${name} NEW --name copy`
+  const alter = shell`catenary stream alter ${name} ${flag}`
+  const copy = `${shell`catenary stream create NEW ${flag}`}, and then ${shell`catenary pipe ${name} NEW --name copy`}`
 
   if (settings.content !== 'records') {
-    return `It holds bytes, which have no keys. Create a stream for records: catenary stream create NEW ${flag}`
+    return `It holds bytes, which have no keys. Create a stream for records: ${shell`catenary stream create NEW ${flag}`}`
   }
   if (mayAlter == null) {
-    const obstacles = flag === '--compact'
+    const obstacles = flag[0] === '--compact'
       ? 'has archived segments, has added partitions or requires signatures'
       : 'has added partitions'
     return `Copy it into a stream with the setting: ${copy}. Unless it ${obstacles}, it can also get the setting itself: ${alter}`

@@ -205,7 +205,7 @@ export const command = defineCommand(
         output.note(
           `A restore needs one of these recovery keys: ${
             recoveryKeys.join(', ')
-          }. Keep it on another machine than the nodes, and test it with catenary backup verify ${directory} --key FILE`
+          }. Keep it on another machine than the nodes, and test it with ${shell`catenary backup verify ${directory} --key FILE`}`
         )
       }
       await output.summary(report, [
@@ -291,7 +291,7 @@ function uncheckedLines (directory: string, unsigned: readonly string[], hasKey:
     lines.push('not checked: whether your recovery key can restore it. To check that, pass --key FILE')
   }
   lines.push(
-    `not checked: other runs, and whether records were rewritten, or stripped of their data. To check a stream: catenary stream verify STREAM --archive ${directory} --has TOKEN`
+    `not checked: other runs, and whether records were rewritten, or stripped of their data. To check a stream: ${shell`catenary stream verify STREAM --archive ${directory} --has TOKEN`}`
   )
 
   return lines

@@ -13,6 +13,7 @@ import { directoryArgument, rateOption, runOption } from './backup.js'
 import { onlyGiven } from '../../../base/undefined-options.js'
 import { LaterRecordsError } from '../../../features/backup/restore/later-records.js'
 import { UnfinishedError } from '../../output/unfinished-error.js'
+import { shell } from '../../../base/shell.js'
 import type {
   FormerLists,
   LaterRecords,
@@ -257,9 +258,11 @@ function headingOf ({ run, moment, streams }: RestorePlan): string {
 
 function describeFormerLists ({ name, writers, readers, admins }: FormerLists): string[] {
   const commands = [
-    ...admins.length === 0 ? [] : [`  catenary stream alter ${name} --admins '${admins.join("' --admins '")}'`],
-    ...writers.map(peer => `  catenary grant '${peer}' append ${name}`),
-    ...readers.map(peer => `  catenary grant '${peer}' read ${name}`)
+    ...admins.length === 0
+      ? []
+      : [`  ${shell`catenary stream alter ${name} ${admins.flatMap(peer => ['--admins', peer])}`}`],
+    ...writers.map(peer => `  ${shell`catenary grant ${peer} append ${name}`}`),
+    ...readers.map(peer => `  ${shell`catenary grant ${peer} read ${name}`}`)
   ]
 
   return commands.length === 0 ? [] : [

@@ -1,6 +1,7 @@
 /** What the commands `group` and `consume` share. */
 import { durationOption, numberOption, positionOption } from '../../syntax/arguments.js'
 import { DEAD_LETTERS_FULL } from '../../../features/groups/rules/reasons.js'
+import { shell } from '../../../base/shell.js'
 import type { From, GroupOptions, GroupReport } from '../../../api/surface.js'
 import type { Syntax } from '../../syntax/syntax.js'
 
@@ -63,7 +64,7 @@ export function whyPaused (
   }
   const next = resumesItself
     ? 'It tries single records, and resumes once one succeeds'
-    : `Resume it with: catenary group resume ${stream} ${group}`
+    : `Resume it with: ${shell`catenary group resume ${stream} ${group}`}`
 
   return paused === '' ? [] : [`group ${group} is paused (${paused}). ${next}`]
 }

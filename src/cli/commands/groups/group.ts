@@ -19,6 +19,7 @@ import { formatCount, formatDuration, formatSize } from '../../syntax/sizes.js'
 import { makeTable } from '../../output/table.js'
 import { UsageError } from '../../syntax/usage-error.js'
 import { eachLook } from '../../output/watch.js'
+import { shell } from '../../../base/shell.js'
 import type { Height } from '../../../chain/index.js'
 import type { From, Group, GroupInfo, Stream } from '../../../api/surface.js'
 import type { ClusterContext } from '../../command.js'
@@ -354,7 +355,7 @@ function describeGroup (
   const isShared = group.startsWith(SHARE_PREFIX)
   const limit = { 'max deliveries': maxDeliveries === 0 ? 'no limit' : maxDeliveries }
   const settings = isShared
-    ? [{ configs: `see kafka-configs.sh --describe --group ${group.slice(SHARE_PREFIX.length)}` }]
+    ? [{ configs: shell`see kafka-configs.sh --describe --group ${group.slice(SHARE_PREFIX.length)}` }]
     : [{ order }, { 'session timeout': formatDuration(sessionTimeoutMs) }]
   const state = isShared && paused.includes(DEAD_LETTERS_FULL)
     ? "paused, because its dead letters can't be moved to their topic. The nodes' logs give the reason"

@@ -7,6 +7,7 @@ import { formatCount, formatDuration } from '../../syntax/sizes.js'
 import { makeTable } from '../../output/table.js'
 import { authorOption, authorsOf } from '../../options/authors.js'
 import { onlyGiven } from '../../../base/undefined-options.js'
+import { shell } from '../../../base/shell.js'
 import type { AuthorsOption, Client, PipelineReport } from '../../../api/surface.js'
 import type { Output, Terminal } from '../../output/terminal.js'
 import type { Syntax } from '../../syntax/syntax.js'
@@ -171,7 +172,7 @@ export async function verifyPipelines (
       }
       unchecked.push(pipeline)
       output.note(
-        `not verified: ${err.message}. If the source is in another cluster: catenary pipeline verify ${stream} ${pipeline} --source-peer <its nodes>`
+        `not verified: ${err.message}. If the source is in another cluster: ${shell`catenary pipeline verify ${stream} ${pipeline} --source-peer HOST:PORT`}`
       )
     }
   }

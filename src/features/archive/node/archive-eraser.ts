@@ -15,6 +15,7 @@ import { LATE_MS } from './segment-objects.js'
 import { UnsearchedObjects } from './unsearched-objects.js'
 import { forgetPurged } from '../../../actors/runtime/forget-purged.js'
 import { formatCount } from '../../../base/format-count.js'
+import { shell } from '../../../base/shell.js'
 import type { PlaceEntry } from '../../../actors/maintenance/data-place.js'
 import type { WorkOutcome } from '../../../actors/runtime/keyed-job.js'
 import type { SegmentObject } from '../store/layout.js'
@@ -473,7 +474,7 @@ export async function saveCheck ({ catalog, storage }: ArchiveRuntime, name: str
 /** Returns the line of a report for a stream's cut-off objects. */
 export function describeCutOff (count: number): Pick<PlaceEntry, 'state' | 'detail'> {
   const detail = `no erasure reaches the ${formatCount(count, 'object')} that a recovery has cut off. ` +
-    `An operator has to run catenary archive discard ${THE_STREAM}`
+    `An operator has to run ${shell`catenary archive discard ${THE_STREAM}`}`
 
   return { state: 'action', detail }
 }

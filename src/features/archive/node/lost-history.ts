@@ -12,6 +12,7 @@ import { partOf } from '../../../cluster/state/catalog-state.js'
 import { members } from '../../../cluster/state/members.js'
 import { recoveries } from '../../../cluster/state/recoveries.js'
 import { restores } from '../../../cluster/state/restores.js'
+import { shell } from '../../../base/shell.js'
 import type { DataPlace, PlaceEntry } from '../../../actors/maintenance/data-place.js'
 import type { WorkOutcome } from '../../../actors/runtime/keyed-job.js'
 import type { StreamId } from '../../../chain/index.js'
@@ -201,7 +202,7 @@ export class LostHistory extends KeyedJob<StreamId> implements DataPlace {
       return { ...describeCutOff(count), about: stream }
     }
     const detail = 'it has a stream that is newer than the restored backup, and may have copies. ' +
-      `An operator has to run catenary archive discard ${stream}`
+      `An operator has to run ${shell`catenary archive discard ${stream}`}`
 
     return { state: 'action', detail }
   }

@@ -7,6 +7,7 @@ import { partOf } from '../../../cluster/state/catalog-state.js'
 import { recoveries } from '../../../cluster/state/recoveries.js'
 import { streams } from '../../../cluster/state/streams.js'
 import { isComplete } from '../folder/manifest.js'
+import { shell } from '../../../base/shell.js'
 import type { CatalogState } from '../../../cluster/state/catalog-state.js'
 import type { Manifest } from '../folder/manifest.js'
 import type { Found, Runs } from './runs.js'
@@ -60,5 +61,5 @@ export function whyCutOff ({ manifest: { run }, backedUp }: Found, state: Catalo
     return undefined
   }
 
-  return `Run ${run} can't be restored, because the recovery ${later.id} has cut off its records of ${name} from height ${later.cut} on. To read them: catenary read ${id} --archive BACKUP --run ${run}`
+  return `Run ${run} can't be restored, because the recovery ${later.id} has cut off its records of ${name} from height ${later.cut} on. To read them: ${shell`catenary read ${id} --archive BACKUP --run ${run}`}`
 }

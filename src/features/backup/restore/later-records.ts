@@ -19,6 +19,7 @@ import { streams } from '../../../cluster/state/streams.js'
 import { unlessDamaged } from '../../archive/store/archived-segment.js'
 import { archivedIds, genesisInArchive } from '../offline/stored-streams.js'
 import { ArchiveSource } from '../sources/archive-source.js'
+import { shell } from '../../../base/shell.js'
 import type { CertifiedSeal, Height, Settings } from '../../../chain/index.js'
 import type { RecoverySource } from '../../../client/admin/stream-source.js'
 import type { Step } from './step.js'
@@ -105,10 +106,10 @@ function describe (source: ArchiveSource, end: Height, settings: Settings, isRes
   const name = ownNameOf(settings)
   const seal = hashToId(hash)
   const isOfRecords = settings.content === 'records'
-  const format = isOfRecords ? '--binary --encoded' : '--binary'
+  const format = isOfRecords ? ['--binary', '--encoded'] : ['--binary']
   const command = [
-    `catenary read ${stream} --archive ${quoted(source.name)} --history ${segment}.${seal} --from ${from} ${format} |`,
-    `catenary append ${name} ${format}`,
+    shell`catenary read ${stream} --archive ${source.name} --history ${segment}.${seal} --from ${from} ${format} |`,
+    shell`catenary append ${name} ${format}`,
     ...isOfRecords ? [`--id later-${seal.slice(0, 12)}`] : [],
     ...settings.requireSignatures === true ? ['--sign'] : []
   ].join(' ')
@@ -126,9 +127,4 @@ function firstReadable (seals: readonly CertifiedSeal[], end: Height): Height {
   )
 
   return Math.max(end, resumeAt, ...kept)
-}
-
-/** Quotes a word for a POSIX shell, if it needs that. */
-export function quoted (word: string): string {
-  return /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`
 }

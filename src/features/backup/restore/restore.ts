@@ -23,6 +23,7 @@ import { Runs } from './runs.js'
 import { TargetFinder } from './targets.js'
 import { FORMER_BACKUP_VERSION } from '../folder/manifest.js'
 import { recordFormerPlaces } from '../../../former/backup/record-former-places.js'
+import { shell } from '../../../base/shell.js'
 import type { OptionTable } from '../../../base/options.js'
 import type { Signer } from '../../../chain/index.js'
 import type { CoreClient } from '../../../client/core-client.js'
@@ -98,7 +99,7 @@ export async function restore (
   const cluster = await clusterWithRights(client, ['operate'], 'restore a backup to', signal)
   if (cluster !== folder.cluster) {
     throw new InvalidArgumentError(
-      `The backup is of cluster ${folder.cluster}, and this is ${cluster}. To continue that cluster, create its nodes with: catenary cluster init DIRECTORY --restore ${directory}. To copy its records to this one, use catenary read STREAM --archive ${directory}`
+      `The backup is of cluster ${folder.cluster}, and this is ${cluster}. To continue that cluster, create its nodes with: ${shell`catenary cluster init DIRECTORY --restore ${directory}`}. To copy its records to this one, use ${shell`catenary read STREAM --archive ${directory}`}`
     )
   }
   const state = await currentCatalog(client, cluster, signal)
@@ -162,7 +163,7 @@ function runWithoutStreams (run: number, state: CatalogState, directory: string)
     : `The streams wait for run ${awaited.join(' or ')}`
 
   return new InvalidArgumentError(
-    `Nothing was restored, because --run needs --stream. ${recorded}. To restore the whole cluster from run ${run}, create new nodes: catenary cluster init DIRECTORY --restore ${directory} --run ${run}`
+    `Nothing was restored, because --run needs --stream. ${recorded}. To restore the whole cluster from run ${run}, create new nodes: ${shell`catenary cluster init DIRECTORY --restore ${directory} --run ${run}`}`
   )
 }
 

@@ -12,6 +12,7 @@ import { backupSource } from '../sources/backup-source.js'
 import { hasCoordinators } from '../sources/catalog-replay.js'
 import { archivedPartOf, describeLacked, erasedSince, openInArchive } from './attach-archive.js'
 import { whyCutOff } from './choose-run.js'
+import { shell } from '../../../base/shell.js'
 import type { Height, Settings, Signer } from '../../../chain/index.js'
 import type { RecoveryPlan } from '../../../client/admin/recover.js'
 import type { RecoverySource } from '../../../client/admin/stream-source.js'
@@ -148,7 +149,7 @@ async function openInBackup ({ name, stream, runs }: Target, { manifest, backedU
     for await (const earlier of runs.with(stream)) {
       const { run } = earlier.manifest
       if (run < manifest.run && await backupSource(runs.folder, earlier.backedUp).then(() => true, () => false)) {
-        advice = `Its newest intact run is ${run}: pass --stream ${name} --run ${run}`
+        advice = `Its newest intact run is ${run}: pass ${shell`--stream ${name} --run ${run}`}`
         break
       }
     }

@@ -11,6 +11,7 @@ import { streams } from '../../../cluster/state/streams.js'
 import { inParallel } from '../../../base/in-parallel.js'
 import { namedStreams } from '../sources/catalog-replay.js'
 import { describeIncomplete, whyCutOff } from './choose-run.js'
+import { shell } from '../../../base/shell.js'
 import type { CatalogState } from '../../../cluster/state/catalog-state.js'
 import type { NamedStream } from '../../../cluster/state/streams.js'
 import type { Found, Runs } from './runs.js'
@@ -83,7 +84,7 @@ export class TargetFinder {
       const found = await this.#runs.named(nameOrId)
       const { name, id } = found.backedUp
       if ((byName.get(name)?.stream ?? id) !== id) {
-        return `another stream has its name. First remove that one: catenary stream remove ${name}`
+        return `another stream has its name. First remove that one: ${shell`catenary stream remove ${name}`}`
       }
       named = byId.get(id)
       if (named == null) {
@@ -91,7 +92,7 @@ export class TargetFinder {
       }
     }
     if (named.purgeAt != null) {
-      return `it is removed, and not yet purged. Undo that: catenary stream undelete ${named.stream}`
+      return `it is removed, and not yet purged. Undo that: ${shell`catenary stream undelete ${named.stream}`}`
     }
     const { name } = named
 

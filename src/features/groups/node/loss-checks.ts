@@ -3,6 +3,7 @@ import { inParallel } from '../../../base/in-parallel.js'
 import { groupOfStream, groupStreamName, kindOf, sourceOfGroupStream, wholeNameOf } from '../../../chain/index.js'
 import { shareGroupOf } from '../../../chain/share-prefix.js'
 import { PartitionGroup } from '../client/partition-group.js'
+import { shell } from '../../../base/shell.js'
 import type { Settings } from '../../../chain/index.js'
 import type { Core } from '../../../node/feature.js'
 import type { StreamLoss } from '../../../node/losses.js'
@@ -23,7 +24,7 @@ export async function checkMayLoseBlocks ({ catalog, catalogStream }: Core, sett
   const prefix = groupStreamName(whole, '')
   if ([...catalog.streams].some(({ name }) => name.startsWith(prefix) && kindOf(name).name === 'group')) {
     throw new InvalidArgumentError(
-      `${whole} can't get the durability interval, because a power failure could then stop its groups. Delete them first. To see them, run: catenary group list ${whole}`
+      `${whole} can't get the durability interval, because a power failure could then stop its groups. Delete them first. To see them, run: ${shell`catenary group list ${whole}`}`
     )
   }
 }

@@ -177,7 +177,7 @@ function checkServesKeys (name: string, settings: Settings, wasCompacted: boolea
   const refusal = `${name} can't serve its keys at paths of their own, because it`
   if (settings.keyIndex !== true) {
     const partition = 'If you mean a partition, write its slash as %2F'
-    throw new HttpError(409, `${refusal} has no key index. ${howToGet('--key-index', settings)}. ${partition}`)
+    throw new HttpError(409, `${refusal} has no key index. ${howToGet(['--key-index'], settings)}. ${partition}`)
   }
   if (wasCompacted || settings.compact != null || settings.requireSignatures === true) {
     const setting = settings.requireSignatures === true ? '--require-signatures' : '--compact'

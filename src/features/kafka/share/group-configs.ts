@@ -8,6 +8,7 @@ import { partitionOf } from '../topics/topics.js'
 import { KAFKA, KafkaError } from '../wire/errors.js'
 import { checkShareGroup, copierName, topicsOfShareGroup } from './share-catalog.js'
 import { COPIES_RECORDS, DEAD_LETTER_AUTHOR, DEAD_LETTER_TOPIC, SHARE_CONFIGS } from './share-settings.js'
+import { shell } from '../../../base/shell.js'
 import type { KafkaGroupConfigs } from '../../../chain/pb/catalog.pb.js'
 import type { GatewayRuntime } from '../runtime.js'
 import type { Session } from '../session.js'
@@ -122,11 +123,11 @@ export function whyUnfitForDeadLetters (
     return 'it is locked. Use another topic'
   }
   if (!access.may(self, 'append', { stream }) || !access.may(self, 'erase', { stream })) {
-    return `the nodes may not write and erase its records. Allow that with: catenary grant ${NODES} admin ${topic}`
+    return `the nodes may not write and erase its records. Allow that with: ${shell`catenary grant ${NODES} admin ${topic}`}`
   }
   // Such a stream records where the copies come from, so that erasures find them.
   if (!access.may(self, 'create', { name: origins })) {
-    const grant = `catenary grant ${NODES} create '${pipelineStreamName(topic, '*')}'`
+    const grant = shell`catenary grant ${NODES} create ${pipelineStreamName(topic, '*')}`
     return `the nodes may not create its internal streams. Allow that with: ${grant}`
   }
 

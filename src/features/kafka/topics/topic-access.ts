@@ -7,6 +7,7 @@ import { askedOf } from '../../logins/own-streams.js'
 import { KAFKA, KafkaError, messageOf } from '../wire/errors.js'
 import { isTopicName } from '../../../access/topic-name.js'
 import { partitionOf } from './topics.js'
+import { shell } from '../../../base/shell.js'
 import type { OperationName } from '../../../access/acls.js'
 import type { Asked, Caller, Right } from '../../../access/rights.js'
 import type { SegmentOwner } from '../../../actors/shard/segment-owner.js'
@@ -188,7 +189,7 @@ export function demandNodeAdmin (
   if (!access.may(self, 'trim', stream == null ? { name: topic } : { stream })) {
     throw new KafkaError(
       code,
-      `The nodes may not administer ${topic} for Kafka clients. An admin allows it with: catenary grant ${NODES} admin ${topic}`
+      `The nodes may not administer ${topic} for Kafka clients. An admin allows it with: ${shell`catenary grant ${NODES} admin ${topic}`}`
     )
   }
 }

@@ -7,6 +7,7 @@ import { adminFailure, KAFKA, KafkaError } from '../wire/errors.js'
 import { Delegation } from './delegation.js'
 import { partOf } from '../../../cluster/state/catalog-state.js'
 import { whyUnmatchable } from '../../../cluster/state/unmatchable-acls.js'
+import { shell } from '../../../base/shell.js'
 import type { StoredAcl } from '../../../access/acl-set.js'
 import type { Acl } from '../../../chain/pb/catalog.pb.js'
 import type { RequestOf, ResponseOf } from '../wire/apis.js'
@@ -201,7 +202,7 @@ function aclFrom (creation: Creation): Acl {
     throw invalid("Clients that don't log in have the permissions of everyone. Use: catenary grant '*' RIGHTS PATTERN")
   }
   if (permissionType === ALLOW && isPeerId(user)) {
-    throw invalid(`An ALLOW doesn't apply to a key. Use: catenary grant ${user} RIGHTS PATTERN`)
+    throw invalid(`An ALLOW doesn't apply to a key. Use: ${shell`catenary grant ${user} RIGHTS PATTERN`}`)
   }
   if (type !== PATTERN.literal && (type !== PATTERN.prefixed || isCluster)) {
     throw invalid('The pattern of an ACL must be LITERAL, or PREFIXED unless it is for the cluster')

@@ -8,6 +8,7 @@ import { COMMAND_BYTES_MAX } from '../../../chain/index.js'
 import { Command } from '../../../chain/pb/catalog.pb.js'
 import { takesAccessAway } from '../../../cluster/state/revocations.js'
 import { adminFailure, KAFKA, KafkaError } from '../wire/errors.js'
+import { shell } from '../../../base/shell.js'
 import type { CatalogChange } from '../../../chain/index.js'
 import type { GatewayRuntime } from '../runtime.js'
 import type { Session } from '../session.js'
@@ -89,7 +90,7 @@ export class Delegation {
     if (!this.#has(this.#runtime.self, 'changeAccess', pattern)) {
       throw new KafkaError(
         KAFKA.policyViolation,
-        `The nodes may not change users or ACLs for Kafka clients. An admin allows it with: catenary grant ${NODES} admin '${pattern}'`
+        `The nodes may not change users or ACLs for Kafka clients. An admin allows it with: ${shell`catenary grant ${NODES} admin ${pattern}`}`
       )
     }
   }

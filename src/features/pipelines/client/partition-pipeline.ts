@@ -32,6 +32,7 @@ import { openPipelineStream, producerOf } from './own-stream.js'
 import { CHECKPOINT_EVERY_MS, HeldElsewhere, OtherSourceError, PipelineLock } from './pipeline-lock.js'
 import { TargetLane, UNWRITTEN } from './target-lane.js'
 import { onlyGiven } from '../../../base/undefined-options.js'
+import { shell } from '../../../base/shell.js'
 import type { Clock } from '../../../base/clock.js'
 import type { Height, HeightRange } from '../../../chain/index.js'
 import type { Partition } from '../../../client/partition.js'
@@ -176,7 +177,9 @@ export class PartitionPipeline {
     const { source, firstTarget } = this.#options
     const name = wholePipelineName(this.#options.name)
     const failure = `Pipeline ${name} can't continue with ${ownNameOf(source.settings)}`
-    const remedy = `run "catenary pipeline delete ${wholeNameOf(firstTarget.settings)} ${name}", and start it again`
+    const remedy = `run "${shell`catenary pipeline delete ${
+      wholeNameOf(firstTarget.settings)
+    } ${name}`}", and start it again`
     if (err instanceof TrimmedError && err.stream === source.id) {
       err.message = `${failure}: the records below height ${err.height} were trimmed before it had read them all. ` +
         `To continue without them, ${remedy}`

@@ -12,7 +12,7 @@ export async function compact (partitions: Partitions, signal: AbortSignal | und
   await partitions.eachCurrent(signal, async (stream, signal) => {
     if (partitions.count > 1 && (await stream.provenDescriptor(signal)).settings.compact == null) {
       const { name, settings } = stream
-      const remedy = howToGet('--compact', settings, partitions.counts.length > 1 ? false : undefined)
+      const remedy = howToGet(['--compact'], settings, partitions.counts.length > 1 ? false : undefined)
       throw new InvalidArgumentError(`${name} doesn't have the setting compact, so nothing was compacted. ${remedy}`)
     }
   })

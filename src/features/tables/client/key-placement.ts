@@ -55,7 +55,7 @@ export class KeyPlacement {
             `${
               wholeNameOf(settings)
             } can't be read by key, because the key at height ${height} belongs to partition ${home}. ${
-              howToGet('--key-index', settings, false)
+              howToGet(['--key-index'], settings, false)
             }`
           )
         }

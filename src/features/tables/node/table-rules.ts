@@ -3,6 +3,7 @@ import { namedBySeal, wholeNameOf } from '../../../chain/index.js'
 import { howToGet } from '../../../protocols/find/service.js'
 import { hasGrown } from '../../../cluster/state/partitions.js'
 import { changedSettings, hasData } from '../../../node/services/stream-changes.js'
+import { shell } from '../../../base/shell.js'
 import type { SegmentOwner } from '../../../actors/shard/segment-owner.js'
 import type { Descriptor, Settings, StreamId } from '../../../chain/index.js'
 import type { Partition } from '../../../client/partition.js'
@@ -46,7 +47,7 @@ export async function checkTableSettings (
   if (change.keyIndex === true && named != null && hasGrown(catalog.allStreams, named)) {
     throw new InvalidArgumentError(
       `${named.name} can't have a key index, because partitions were added, so the records of a key may be in several. ${
-        howToGet('--key-index', descriptor.settings, false)
+        howToGet(['--key-index'], descriptor.settings, false)
       }`
     )
   }
@@ -54,15 +55,15 @@ export async function checkTableSettings (
   if (settings.requireSignatures === true && settings.compact != null && descriptor.settings.compact == null) {
     throw new InvalidArgumentError(
       `${settings.name} can't be compacted, because it requires signatures, and has accepted records that a Kafka producer could replay. ${
-        howToGet('--compact', settings, false)
+        howToGet(['--compact'], settings, false)
       }`
     )
   }
   if ((change.indexedHeaders?.length ?? 0) > 0 && descriptor.compacted != null) {
     throw new InvalidArgumentError(
-      `${settings.name} can't index headers, because it was compacted, and its survivors are only indexed by their keys. Copy it into a stream with the setting: catenary pipe ${
+      `${settings.name} can't index headers, because it was compacted, and its survivors are only indexed by their keys. Copy it into a stream with the setting: ${shell`catenary pipe ${
         wholeNameOf(settings)
-      } NEW --name copy`
+      } NEW --name copy`}`
     )
   }
   if (settings.compact != null && descriptor.settings.compact == null) {
@@ -104,7 +105,7 @@ export async function checkCompactable (
 function notCompactable ({ settings, baseHeight }: Descriptor): InvalidArgumentError {
   return new InvalidArgumentError(
     `${settings.name} can't be compacted, because the records from height ${baseHeight} on were written while it wasn't erasable. ${
-      howToGet('--compact', settings, false)
+      howToGet(['--compact'], settings, false)
     }`
   )
 }

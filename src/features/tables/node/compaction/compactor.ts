@@ -151,7 +151,9 @@ export class Compactor extends Job {
     checkAllowed(name, 'compaction')
     if (compact == null) {
       const mayAlter = mayGetCompaction(this.#options, owner.stream, settings)
-      throw new InvalidArgumentError(`${name} is not a compacted stream. ${howToGet('--compact', settings, mayAlter)}`)
+      throw new InvalidArgumentError(
+        `${name} is not a compacted stream. ${howToGet(['--compact'], settings, mayAlter)}`
+      )
     }
     const { results, waiting } = this.#progressOf(owner.stream)
     if (!results.has(nonce)) {

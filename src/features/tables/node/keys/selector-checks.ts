@@ -5,6 +5,7 @@ import { firstKeptBy, partitionCountOf, recoveryAround, wholeNameOf } from '../.
 import { whyNotIndexed } from '../../../../protocols/find/service.js'
 import { isArchiveFailure } from './archive-loads.js'
 import { checkTermCount } from './check-term-count.js'
+import { shell } from '../../../../base/shell.js'
 import type { SegmentOwner } from '../../../../actors/shard/segment-owner.js'
 import type { Clock } from '../../../../base/clock.js'
 import type { CatenaryError } from '../../../../base/errors.js'
@@ -154,7 +155,7 @@ function whyNotInPartition (selector: Selector, settings: Settings): InvalidArgu
   const name = wholeNameOf(settings)
   if (settings.placedKeys !== true) {
     return new InvalidArgumentError(
-      `ifNone can't be checked, because the writers of ${name} may put a key into any partition. To check its keys, and refuse misplaced ones from now on: catenary stream alter ${name} --key-index`
+      `ifNone can't be checked, because the writers of ${name} may put a key into any partition. To check its keys, and refuse misplaced ones from now on: ${shell`catenary stream alter ${name} --key-index`}`
     )
   }
 

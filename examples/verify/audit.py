@@ -15,7 +15,7 @@ import sys
 from base64 import b64encode
 from datetime import datetime, timedelta, timezone
 
-from verify import InvalidProof, _check, _id, _id_text, verify_blocks
+from verify import InvalidProof, _check, _id, _id_text, _input, verify_blocks
 
 EPOCH = datetime(1970, 1, 1, tzinfo=timezone.utc)
 PROOF_BYTES_MAX = 64 * 1024 * 1024
@@ -120,15 +120,16 @@ def as_text(data):
 
 
 def proofs_in(file):
-    """Splits a binary file after each line that is only a closing brace."""
-    proof = bytearray()
+    """Splits a text file after each line that is only a closing brace."""
+    lines, length = [], 0
     while line := file.readline(PROOF_BYTES_MAX):
-        proof += line
-        _check(len(proof) <= PROOF_BYTES_MAX, "one of its proofs has no end")
-        if line in (b"}", b"}\n", b"}\r\n"):
-            yield proof
-            proof = bytearray()
-    _check(not proof.strip(), "its last proof is cut off")
+        lines.append(line)
+        length += len(line)
+        _check(length <= PROOF_BYTES_MAX, "one of its proofs has no end")
+        if line in ("}", "}\n", "}\r\n"):
+            yield "".join(lines)
+            lines, length = [], 0
+    _check(not "".join(lines).strip(), "its last proof is cut off")
 
 
 def matching(pattern, what):
@@ -149,7 +150,7 @@ def main():
     given = parser.parse_args()
     audit = Audit(given.stream_id, given.has, given.recovery)
     try:
-        for proof in proofs_in(sys.stdin.buffer):
+        for proof in proofs_in(_input()):
             sys.stdout.writelines(json.dumps(record) + "\n" for record in audit.add(proof))
         lines = audit.finish()
     except InvalidProof as error:

@@ -2,7 +2,7 @@
  * Finds a cluster's nodes, and the key to connect with, for the command line and for `connect` without `peers`: in what
  * is given, in the environment, in the context in use, and in a testnet of the working directory.
  */
-import { access, constants, readFile } from 'node:fs/promises'
+import { access, constants } from 'node:fs/promises'
 import { isIP } from 'node:net'
 import { homedir } from 'node:os'
 import { join, resolve } from 'node:path'
@@ -11,6 +11,7 @@ import { InvalidArgumentError } from '../base/errors.js'
 import { systemClock } from '../base/clock.js'
 import { isPeerId } from '../chain/index.js'
 import { OPERATOR_KEY_FILE } from '../transport/keys.js'
+import { readText } from '../base/files/read-text.js'
 import type { CatalogPlace } from './surface.js'
 
 /** name of the file that lists the addresses of a testnet's nodes */
@@ -310,7 +311,7 @@ export function withPeerId (address: string, peerId: string): string {
 /** Undefined if there is no such file. */
 async function textOf (path: string): Promise<string | undefined> {
   try {
-    return await readFile(path, 'utf8')
+    return await readText(path)
   } catch (err) {
     if ((err as NodeJS.ErrnoException).code === 'ENOENT') {
       return undefined

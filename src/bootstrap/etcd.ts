@@ -7,7 +7,6 @@
  * Requests go to its HTTP gateway one at a time, so there are no watches that could be compacted or interrupted.
  * We make them ourselves, because the client library `etcd3` is no longer maintained.
  */
-import { readFile } from 'node:fs/promises'
 import { request as requestPlain } from 'node:http'
 import { request as requestOverTls } from 'node:https'
 import { text as textOf } from 'node:stream/consumers'
@@ -18,6 +17,7 @@ import { systemClock } from '../base/clock.js'
 import { withTimeout } from '../base/deadline.js'
 import { InvalidArgumentError, UnreachableError } from '../base/errors.js'
 import { isAddress } from './addresses.js'
+import { readText } from '../base/files/read-text.js'
 import type { Logger } from '../base/log.js'
 import type { PeerSource } from './peer-source.js'
 
@@ -289,7 +289,7 @@ class Etcd {
 
   async #readTls (): Promise<{ [K in keyof EtcdTlsOptions]: Buffer }> {
     const { ca, cert, key } = this.#tls
-    const read = async (file: string): Promise<Buffer> => await readFile(file)
+    const read = async (file: string): Promise<Buffer> => Buffer.from(await readText(file))
 
     return {
       ...ca == null ? {} : { ca: await read(ca) },

@@ -1,13 +1,13 @@
 /**
  * A secret that a cluster's nodes share in a file. A node that has it may join, and gets the addresses of the others.
  */
-import { readFile } from 'node:fs/promises'
 import { toString as bytesToString } from 'uint8arrays/to-string'
 import { InvalidArgumentError, NotAdmittedError } from '../base/errors.js'
 import { fromText, sha256 } from '../chain/index.js'
 import { signerOfSeed } from '../client/seed-signer.js'
 import { BOOTSTRAP } from '../protocols/bootstrap/calls.js'
 import { verifySignature } from '../transport/signatures.js'
+import { readText } from '../base/files/read-text.js'
 import type { Genesis, Signer } from '../chain/index.js'
 import type { BootstrapDialer, BootstrapService, NodeStanding } from '../protocols/bootstrap/calls.js'
 import type { PeerAddresses } from '../protocols/directory/service.js'
@@ -37,7 +37,7 @@ export class JoinSecret {
   static async read (file: string): Promise<JoinSecret> {
     let text: string
     try {
-      text = await readFile(file, 'utf8')
+      text = await readText(file)
     } catch (err) {
       throw new InvalidArgumentError(`could not read the join secret ${file}: ${(err as Error).message}`, {
         cause: err

@@ -55,15 +55,14 @@ describe('catenary append', () => {
   })
 
   describe('takes bytes as they are', () => {
-    it('and keeps carriage returns, unless an option strips them', async () => {
+    it('except for the carriage return of CRLF, unless an option keeps it', async () => {
       await write('crlf.csv', 'one,1\r\n\r\ntwo,\r2\r\n')
-      await shell.run('append orders crlf.csv')
+      await shell.run('append orders crlf.csv --no-crlf')
       expect(await lines()).to.deep.equal(['one,1\r', '\r', 'two,\r2\r'])
       expect((await shell.run('read orders')).stdout).to.equal('one,1\r\n\r\ntwo,\r2\r\n')
 
-      await shell.run('append orders crlf.csv --crlf')
+      expect((await shell.run('append orders crlf.csv')).stderr).to.contain('the input has 1 empty line')
       expect((await lines()).slice(3)).to.deep.equal(['one,1', '', 'two,\r2'])
-      expect((await shell.run('append orders --crlf --binary')).stderr).to.match(/^catenary: Usage: .*--crlf/)
     })
 
     it('of a file whose name begins with a dash, after two dashes', async () => {
@@ -212,7 +211,9 @@ describe('catenary append', () => {
 
       expect(code).to.equal(1)
       expect(stderr).to.contain('--skip-lines 1 and another file for --proof').and.contain('to r.json')
-      expect((await shell.run('verify-proof r.json')).stdout).to.match(/^r\.json is consistent: 1 record .* orders/)
+      expect((await shell.run('verify-proof r.json --any-stream')).stdout).to.match(
+        /^r\.json is consistent: 1 record .* orders/
+      )
     })
 
     it('reports it if everything was appended but the proof is missing', async () => {
@@ -250,7 +251,7 @@ describe('catenary append', () => {
 
   describe('proves', () => {
     const holds = async (data: string): Promise<string> => {
-      const { code, stdout, stderr } = await shell.run(`verify-proof r.json ${data}`)
+      const { code, stdout, stderr } = await shell.run(`verify-proof r.json --any-stream ${data}`)
       return code === 0 ? /in \d+ proofs$/m.exec(stdout)?.[0] ?? 'holds' : stderr
     }
 
@@ -304,9 +305,11 @@ describe('catenary append', () => {
       await write('r.json', (await shell.run('prove orders --from start')).stdout)
 
       expect(await holds('--input data')).to.contain('the input lacks 1 record of other writers')
-      expect((await shell.run('verify-proof r.json --input data --other-writers')).stdout)
+      expect((await shell.run('verify-proof r.json --any-stream --input data --other-writers')).stdout)
         .to.contain("not checked: 1 record of other writers, which the input doesn't have")
-      expect(JSON.parse((await shell.run('verify-proof r.json --input data --other-writers --json')).stdout))
+      expect(
+        JSON.parse((await shell.run('verify-proof r.json --any-stream --input data --other-writers --json')).stdout)
+      )
         .to.include({ notInInput: 1 })
     })
 

@@ -25,17 +25,17 @@ describe('the stages of a pipe', () => {
     const line = fc.array(fc.constantFrom('a', '\r', '\0', ' ', 'ä')).map(letters => letters.join(''))
     await fc.assert(fc.property(fc.array(line), fc.integer({ min: 1, max: 20 }), async (lines, size) => {
       const bytes = Buffer.from(lines.map(line => `${line}\n`).join(''))
-      const found = (await collect(pipe(chunks(bytes, size), toLines(1000)))).flat().map(text)
+      const found = (await collect(pipe(chunks(bytes, size), toLines(1000, { crlf: false })))).flat().map(text)
       expect(found).to.deep.equal(lines)
     }))
   })
 
-  it('remove the carriage return from the end of a line on request, and no other', async () => {
+  it('remove the carriage return from the end of a line by default, and no other', async () => {
     for (const size of [1, 2, 3, 100]) {
       const cut = async (options?: LineOptions): Promise<string[]> =>
         (await collect(toLines(5, options)(chunks(Buffer.from('a\r\nb\nc\r\r\n\r\nd\re\r'), size)))).flat().map(text)
-      expect(await cut({ crlf: true })).to.deep.equal(['a', 'b', 'c\r', '', 'd\re'])
-      expect(await cut()).to.deep.equal(['a\r', 'b', 'c\r\r', '\r', 'd\re\r'])
+      expect(await cut()).to.deep.equal(['a', 'b', 'c\r', '', 'd\re'])
+      expect(await cut({ crlf: false })).to.deep.equal(['a\r', 'b', 'c\r\r', '\r', 'd\re\r'])
     }
   })
 
@@ -57,9 +57,10 @@ describe('the stages of a pipe', () => {
     expect(found).to.deep.equal(['one', 'two'])
     expect((await collect(toLines(3, { crlf: true })(chunks(Buffer.from('one\r\ntwo'), 4)))).flat().map(text)).to.deep
       .equal(['one', 'two'])
-    expect((await rejection(collect(toLines(3)(chunks(Buffer.from('one\r\ntwo'), 4))))).message).to.contain(
-      'Line 1 is too large'
-    )
+    expect((await rejection(collect(toLines(3, { crlf: false })(chunks(Buffer.from('one\r\ntwo'), 4))))).message).to
+      .contain(
+        'Line 1 is too large'
+      )
     expect((await rejection(collect(toLines(3, { crlf: true })(chunks(Buffer.from('onee'), 2))))).message).to.contain(
       'Line 1 is too large'
     )

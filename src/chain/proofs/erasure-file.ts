@@ -22,6 +22,7 @@ import type { StreamId } from '../ids.js'
 import type { PartitionLink } from './partition-link.js'
 import type { CertifiedSeal } from '../seals/seal-chain.js'
 import { checkProofOptions } from './proof.js'
+import { toUtf8 } from '../../base/saved-text.js'
 import type { VerifyProofOptions } from './proof.js'
 
 const TYPE = 'catenary-erasure-statement'
@@ -68,7 +69,7 @@ export function encodeErasureFile (streams: readonly ErasureEvidence[]): Uint8Ar
 
 /** Returns true if a file with this beginning is meant to be one of `encodeErasureFile`. */
 export function isErasureFile (start: Uint8Array): boolean {
-  return new TextDecoder().decode(start.subarray(0, ERASURE_FILE_START_BYTES)).includes(`"${TYPE}"`)
+  return new TextDecoder().decode(toUtf8(start).subarray(0, ERASURE_FILE_START_BYTES)).includes(`"${TYPE}"`)
 }
 
 /**
@@ -112,7 +113,7 @@ export function lackingPartitions (streams: readonly ErasureEvidence[]): number 
 }
 
 /** Returns the id of the stream that a partition belongs to. For a removed stream, it returns the name. */
-function wholeStreamOf (evidence: ErasureEvidence): string {
+export function wholeStreamOf (evidence: ErasureEvidence): string {
   const { stream, name } = identityOf(evidence)
 
   return evidence.genesisBytes.length === 0 ? name : decodeGenesis(evidence.genesisBytes).partitionOf ?? stream
@@ -123,8 +124,8 @@ function wholeStreamOf (evidence: ErasureEvidence): string {
  * and not that they have finished. @throws as `verifyErasureFile`
  */
 export async function readErasureFile (bytes: Uint8Array, verify: VerifySignature): Promise<ErasureEvidence[]> {
-  const json = jsonOf(bytes)
-  const file = new Fields(json, 'the file')
+  const text = toUtf8(bytes)
+  const file = new Fields(jsonOf(text), 'the file')
   if (file.integer('version') !== VERSION) {
     throw new InvalidProofError(`version ${file.integer('version')} is not ${VERSION}`)
   }
@@ -135,7 +136,7 @@ export async function readErasureFile (bytes: Uint8Array, verify: VerifySignatur
     throw new InvalidProofError('it must have statements, and only one of each node')
   }
   // this also rejects a repeated field, of which a person could read the one that a program ignores
-  if (streams.length === 0 || withoutLayout(toText(bytes)) !== JSON.stringify(fileOf(streams, form))) {
+  if (streams.length === 0 || withoutLayout(toText(text)) !== JSON.stringify(fileOf(streams, form))) {
     throw new InvalidProofError('its text does not match what the nodes have signed')
   }
 

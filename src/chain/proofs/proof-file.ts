@@ -11,6 +11,8 @@ import { hashToId, idToHash } from '../ids.js'
 import { verifyProof } from './proof.js'
 import { HASH_BYTES, sha256 } from '../platform/sha256.js'
 import { SHARDS_MAX } from '../seals/settings.js'
+import { inUtf8, toUtf8 } from '../../base/saved-text.js'
+import { countJsonValues } from './json-values.js'
 import type { Certificate, Receipt, VerifySignature } from '../seals/certificate.js'
 import type { SegmentId, StreamId } from '../ids.js'
 import type { Height } from '../numbers.js'
@@ -20,6 +22,8 @@ import type { Proof, Proven, VerifyProofOptions } from './proof.js'
 
 /** most bytes of a proof's file: a chain of some forty thousand seals of three shards, or frames of half a segment */
 export const PROOF_FILE_BYTES_MAX = 64 * 1024 * 1024
+/** most values in the JSON of such a file, because each one takes memory. A seal of three shards has 22 */
+export const PROOF_FILE_VALUES_MAX = 2 ** 21
 const VERSION = 4
 /** the start of the checksum's line; the checksum covers all bytes before it */
 const CHECKSUM_LINE = '  "sha256": '
@@ -118,9 +122,10 @@ export function encodeSeals (stream: StreamId, seals: readonly CertifiedSeal[]):
 
 /** Decodes a file of `encodeSeals`. The seals are verified together with a proof. @throws {InvalidProofError} */
 export function decodeSeals (bytes: Uint8Array): CertifiedSeal[] {
-  const file = new Fields(jsonOf(bytes), 'the file of seals')
+  const text = toUtf8(bytes)
+  const file = new Fields(jsonOf(text), 'the file of seals')
   const seals = sealsOf(file, file.id('stream'))
-  checkWritten(bytes, encodeSeals(file.id('stream'), seals))
+  checkWritten(text, encodeSeals(file.id('stream'), seals))
 
   return seals
 }
@@ -147,8 +152,9 @@ function checksum (hash: Uint8Array): string {
  * {InvalidProofError}
  */
 export function decodeProof (bytes: Uint8Array): Proof {
-  const proof = parseProof(bytes)
-  checkWritten(bytes, encodeProof(proof))
+  const text = toUtf8(bytes)
+  const proof = parseProof(text)
+  checkWritten(text, encodeProof(proof))
 
   return proof
 }
@@ -163,7 +169,7 @@ export async function verifyProofFile (
   verify: VerifySignature,
   options: VerifyFileOptions = {}
 ): Promise<Proven> {
-  const { proven } = await readProof(typeof file === 'string' ? fromText(file) : file, verify, options)
+  const { proven } = await readProof(toUtf8(typeof file === 'string' ? fromText(file) : file), verify, options)
 
   return proven
 }
@@ -213,7 +219,7 @@ export async function* readProofs (
 ): AsyncGenerator<VerifiedProof, void, undefined> {
   let before: Proven | undefined
 
-  for await (const file of filesIn(source)) {
+  for await (const file of filesIn(inUtf8(source))) {
     const verified = await readProof(file, verify, options)
     if (before != null) {
       checkContinues(before, verified.proven)
@@ -330,7 +336,12 @@ function parseProof (bytes: Uint8Array): Proof {
 
 export function jsonOf (bytes: Uint8Array): unknown {
   if (bytes.length > PROOF_FILE_BYTES_MAX) {
-    throw new InvalidProofError(`the file has ${bytes.length} bytes, more than ${PROOF_FILE_BYTES_MAX}`)
+    throw new InvalidProofError(`the file has more than ${PROOF_FILE_BYTES_MAX} bytes. Check that it is the right file`)
+  }
+  if (countJsonValues(bytes) > PROOF_FILE_VALUES_MAX) {
+    throw new InvalidProofError(
+      `the file has more than ${PROOF_FILE_VALUES_MAX} values. Check that it is the right file`
+    )
   }
 
   try {

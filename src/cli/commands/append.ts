@@ -53,8 +53,8 @@ export const command = defineCommand('append <stream> [files..]', 'append lines 
       .requires('encoded', 'binary')
       .option('crlf', {
         type: 'boolean',
-        default: false,
-        describe: 'remove the carriage return at the end of each line'
+        default: true,
+        describe: 'CRLF ends a line too; --no-crlf keeps each carriage return in its record'
       })
       .option('skip-lines', {
         ...numberOption(
@@ -99,9 +99,6 @@ export const command = defineCommand('append <stream> [files..]', 'append lines 
     }
     if (proof != null && (ack === 'none' || ack === 'master')) {
       throw new UsageError('--proof requires --ack quorum or all: a majority signs it')
-    }
-    if (crlf && binary) {
-      throw new UsageError("--crlf can't be combined with --binary: it applies to lines")
     }
     if (binary && (keySeparator != null || header.length > 0 || tombstones)) {
       throw new UsageError(
@@ -182,7 +179,8 @@ async function append (client: Client, options: AppendArguments, terminal: Termi
   const toData = options.encoded === true ? fromEncoded : recordMaker(settings, options)
   const input = inputOf(sources, options, recordBytesMaxOf(settings), interrupt, output)
   if (options.id != null) {
-    await appendWithIds(stream, input.blocks(), { ...options, id: options.id, toData }, interrupt, output)
+    await appendWithIds(stream, input, { ...options, id: options.id, toData }, interrupt, output)
+    noteEmptyLines(input, output)
     return
   }
   const progress = new Progress(terminal, output, 'records appended: {value}', 0)
@@ -241,7 +239,14 @@ async function append (client: Client, options: AppendArguments, terminal: Termi
     }`
   })
 
+  noteEmptyLines(input, output)
   await report({ input, tally, seconds, proven, failure, hasPartitions: stream.partitions.length > 1 }, options, output)
+}
+
+function noteEmptyLines ({ emptyLines }: BlockInput, output: Output): void {
+  if (emptyLines > 0) {
+    output.note(`the input has ${formatCount(emptyLines, 'empty line')}, and each one becomes a record of its own`)
+  }
 }
 
 function inputOf (

@@ -1,4 +1,4 @@
-import { Writable } from 'node:stream'
+import { Readable, Writable } from 'node:stream'
 import { createInterface } from 'node:readline/promises'
 import { DEFAULT_CLIENT_ID } from '../../access/user-quotas.js'
 import { ITERATIONS_MAX, ITERATIONS_MIN, USER_PREFIX } from '../../access/users.js'
@@ -82,10 +82,18 @@ async function readPassword ({ stdin, stderr, interrupt }: Terminal): Promise<st
       done()
     }
   })
-  const lines = createInterface({ input: stdin, output, terminal, signal: interrupt })
+  const lines = createInterface({
+    input: terminal ? stdin : Readable.from(inUtf8(stdin)),
+    output,
+    terminal,
+    signal: interrupt
+  })
   stderr.write(terminal ? 'Password: ' : '')
   const { value: line = '' } = await lines[Symbol.asyncIterator]().next() as { value?: string }
   lines.close()
+  if (!terminal) {
+    stdin.destroy() // An open pipe would keep the process alive.
+  }
   stderr.write(terminal ? '\n' : '')
   interrupt.throwIfAborted()
   if (line === '') {

@@ -7,6 +7,7 @@ import { onAbort } from '../../base/abort.js'
 import { systemClock } from '../../base/clock.js'
 import { toLines, toRecords } from '../../api/surface.js'
 import { InvalidArgumentError } from '../../base/errors.js'
+import { inUtf8 } from '../../base/saved-text.js'
 import type { Readable } from 'node:stream'
 import type { Terminal } from '../output/terminal.js'
 
@@ -34,6 +35,8 @@ export interface InputOptions {
   readonly binary: boolean
   /** remove the carriage return at the end of each line */
   readonly crlf: boolean
+  /** leave lines in UTF-16 as they are, and keep a byte order mark @default false */
+  readonly isRaw?: boolean
   /** number of lines or records to skip at the start of the whole input */
   readonly skip: number
   /** maximum size of a block */
@@ -143,6 +146,8 @@ export class BlockInput {
   taken = 0
   /** bytes of data in all blocks that were yielded */
   takenBytes = 0
+  /** number of empty lines among them */
+  emptyLines = 0
   /** all blocks were yielded */
   isComplete = false
   /** the last line was skipped because it is incomplete */
@@ -194,6 +199,7 @@ export class BlockInput {
         begun.count += blocks.length
         this.taken += blocks.length
         this.takenBytes += blocks.reduce((sum, { length }) => sum + length, 0)
+        this.emptyLines += binary ? 0 : blocks.reduce((sum, { length }) => sum + Number(length === 0), 0)
         yield blocks
       }
     }
@@ -242,7 +248,7 @@ export class BlockInput {
   }
 
   async *#chunksOf (source: Source): AsyncGenerator<Uint8Array, void, undefined> {
-    const { interrupt, binary } = this.#options
+    const { interrupt, binary, isRaw = binary } = this.#options
     if (interrupt.aborted) {
       throw new InterruptedError('interrupted before the end of the input')
     }
@@ -252,10 +258,16 @@ export class BlockInput {
     })
     let bytes = 0
     let isWithinLine = false
-
-    try {
+    async function* counted (): AsyncIterable<Uint8Array> {
       for await (const chunk of readable as AsyncIterable<Uint8Array>) {
         bytes += chunk.length
+        yield chunk
+      }
+    }
+    const chunks = isRaw ? counted() : inUtf8(counted())
+
+    try {
+      for await (const chunk of chunks) {
         isWithinLine = !binary && chunk.at(-1) !== NEWLINE
         yield chunk
       }

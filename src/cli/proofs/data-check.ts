@@ -1,11 +1,12 @@
 /** Checks that blocks contain the data of files, whichever options `append` had for splitting them. */
-import { readFile } from 'node:fs/promises'
+import { readFile, stat } from 'node:fs/promises'
 import { bytesEqual, equalUnsigned, LARGE_BLOCK_BYTES_MAX } from '../../chain/index.js'
 import { BlockInput } from '../input/input.js'
 import type { VerifiedRecord } from '../../chain/index.js'
 import type { InputOptions, Source } from '../input/input.js'
 
 const WAYS = [
+  { binary: false, crlf: false, encoded: false, isRaw: true },
   { binary: false, crlf: false, encoded: false },
   { binary: false, crlf: true, encoded: false },
   { binary: true, crlf: false, encoded: false },
@@ -73,7 +74,7 @@ export class DataCheck {
     const data = this.#first?.bytes()
 
     return path != null && others.length === 0 && this.#count === 1 && data != null &&
-      bytesEqual(await readFile(path), data)
+      (await stat(path)).size === data.length && bytesEqual(await readFile(path), data)
   }
 }
 

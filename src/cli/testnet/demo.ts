@@ -14,6 +14,7 @@ import { DeadlineError, InternalError, InvalidArgumentError } from '../../base/e
 import { connect } from '../../api/connect.js'
 import { startTestnet } from './testnet.js'
 import { formatCount } from '../syntax/sizes.js'
+import { inUtf8 } from '../../base/saved-text.js'
 import type { Client, Stream } from '../../api/surface.js'
 import type { Output, Terminal } from '../output/terminal.js'
 import type { Testnet, TestnetNode } from './testnet.js'
@@ -229,7 +230,7 @@ async function report (figures: Figures, output: Output): Promise<void> {
 async function inputLines (input: string | undefined, terminal: Terminal): Promise<Uint8Array[]> {
   const bytes = await inputBytes(input, terminal)
   const lines: Uint8Array[] = []
-  for await (const some of toLines(LINE_BYTES_MAX)([bytes])) {
+  for await (const some of toLines(LINE_BYTES_MAX)(inUtf8([bytes]))) {
     lines.push(...some)
   }
   if (lines.length < 2) {

@@ -20,21 +20,21 @@ export interface CutOptions {
 }
 
 export interface LineOptions extends CutOptions {
-  /** also remove a carriage return from the end of each line @default false */
+  /** remove a carriage return from the end of each line @default true */
   readonly crlf?: boolean | undefined
 }
 
 const cutTable = { skip: whole(0).or(0), onSkipped: callback<(count: number) => void>() } satisfies OptionTable<
   CutOptions
 >
-const lineOptions = new Options('toLines', { ...cutTable, crlf: flag.or(false) } satisfies OptionTable<LineOptions>)
+const lineOptions = new Options('toLines', { ...cutTable, crlf: flag.or(true) } satisfies OptionTable<LineOptions>)
 const recordOptions = new Options('toRecords', cutTable)
 
 type Cut = (source: AsyncIterable<Uint8Array> | Iterable<Uint8Array>) => AsyncGenerator<Uint8Array[], void, undefined>
 
 /**
- * Splits bytes into lines without their line feeds; all other bytes are kept. The last line may lack a line feed. Lines
- * alias the chunks, except those that span two chunks.
+ * Splits bytes into lines without their endings, LF or CRLF; all other bytes are kept. The last line may lack a line
+ * feed. Lines alias the chunks, except those that span two chunks.
  *
  * @throws {InvalidArgumentError} if `bytesMax` is not a valid number of bytes
  * @throws {TooLargeError} naming the line that is longer than `bytesMax`, after the lines before it

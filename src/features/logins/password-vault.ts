@@ -4,10 +4,10 @@
  * pose as a node.
  */
 import { createCipheriv, createDecipheriv, createHash, createHmac } from 'node:crypto'
-import { readFile } from 'node:fs/promises'
 import { ITERATIONS_MIN, saltOf, SCRAM } from '../../access/users.js'
 import { InvalidArgumentError } from '../../base/errors.js'
 import { whyNotPassword } from '../../cluster/state/users.js'
+import { readText } from '../../base/files/read-text.js'
 import type { ScramNumber } from '../../access/users.js'
 import type { Clock } from '../../base/clock.js'
 import type { UserPassword } from '../../chain/pb/catalog.pb.js'
@@ -34,7 +34,7 @@ export interface Verifier {
  * @throws {InvalidArgumentError} if the secret can't be read, or is too short
  */
 export async function readSecret (file: string): Promise<string> {
-  const text = await readFile(file, 'utf8').catch((err: unknown) => {
+  const text = await readText(file).catch((err: unknown) => {
     throw new InvalidArgumentError(`Could not read the secret ${file}: ${(err as Error).message}`, { cause: err })
   })
   const secret = text.trim()

@@ -3,7 +3,7 @@
  * cluster's id. The file contains no secrets: each node's key is in its own data directory.
  */
 import { randomBytes } from 'node:crypto'
-import { readFile, rm, stat } from 'node:fs/promises'
+import { rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import {
   CATALOG_NAME,
@@ -26,6 +26,7 @@ import { exists, writeFresh } from '../../base/files/fresh-file.js'
 import { KEY_FILE, makeKey, OPERATOR_KEY_FILE, peerIdOf } from '../../transport/keys.js'
 import { claimFolder } from './node-folder.js'
 import { LEVEL_MAX } from '../../base/level.js'
+import { readText } from '../../base/files/read-text.js'
 import type { OptionTable } from '../../base/options.js'
 import type { Founding, Genesis, Timestamp } from '../../chain/index.js'
 import type { ClusterFile, ClusterNode } from '../../cluster/members.js'
@@ -166,11 +167,7 @@ export async function readClusterFile (file: string): Promise<ClusterFile> {
   path.needed.check(file, 'readClusterFile: file')
   let text: string
   try {
-    const { size } = await stat(file)
-    if (size > FILE_BYTES_MAX) {
-      throw new InvalidArgumentError(`${file}: ${size} bytes are over the limit of ${FILE_BYTES_MAX}`)
-    }
-    text = await readFile(file, 'utf8')
+    text = await readText(file, FILE_BYTES_MAX)
   } catch (err) {
     if (err instanceof CatenaryError) {
       throw err

@@ -1,4 +1,3 @@
-import { readFile } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { urlOf } from '../../../features/archive/store/store-url.js'
 import { InvalidArgumentError } from '../../../base/errors.js'
@@ -9,6 +8,7 @@ import { bucket, folder, publish } from '../../../features/publish/index.js'
 import { recoveryOption } from '../../options/recoveries.js'
 import { onePartition } from '../../options/open-stream.js'
 import { onlyGiven } from '../../../base/undefined-options.js'
+import { readText } from '../../../base/files/read-text.js'
 
 export const command = defineCommand(
   'publish <stream> <directory>',
@@ -58,7 +58,7 @@ export const command = defineCommand(
             to: isBucket ? bucket(directory, env) : folder(path),
             origin,
             keyFile: logKey == null ? `${path}.key` : resolve(cwd, logKey),
-            policy: policy == null ? undefined : await readFile(resolve(cwd, policy), 'utf8').catch((err: unknown) => {
+            policy: policy == null ? undefined : await readText(resolve(cwd, policy)).catch((err: unknown) => {
               throw new InvalidArgumentError(`--policy: could not read the file: ${(err as Error).message}`, {
                 cause: err
               })

@@ -1,8 +1,8 @@
 /** The certificate of the gateways, which is read again when its files change. */
 import { X509Certificate } from 'node:crypto'
-import { readFile } from 'node:fs/promises'
 import { createSecureContext } from 'node:tls'
 import { InvalidArgumentError } from '../../../base/errors.js'
+import { readText } from '../../../base/files/read-text.js'
 import type { CertificateFiles } from '../../../node/start/options.js'
 
 const PEM_CERTIFICATE = /-----BEGIN (?:X509 |TRUSTED )?CERTIFICATE-----[^-]+-----END [A-Z\d ]+-----/g
@@ -30,7 +30,7 @@ export async function readCertificate (
 ): Promise<GatewayCertificate> {
   const ca = clientCa == null ? undefined : await readClientCa(clientCa)
   try {
-    const pair = { cert: await readFile(cert, 'utf8'), key: await readFile(key, 'utf8'), ca }
+    const pair = { cert: await readText(cert), key: await readText(key), ca }
     createSecureContext(pair)
 
     return pair
@@ -48,7 +48,7 @@ export async function readCertificate (
  */
 async function readClientCa (file: string): Promise<string> {
   try {
-    const authorities = certificatesIn(await readFile(file, 'utf8'))
+    const authorities = certificatesIn(await readText(file))
     if (authorities.length === 0) {
       throw new Error('it has no certificate in PEM')
     }

@@ -1,0 +1,130 @@
+/** Each kind of file that a command reads gives the same result, however it was saved. A wrong file costs little. */
+import { mkdtemp, open, readFile, rm, stat, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect } from 'chai'
+import { JoinSecret } from '../../src/bootstrap/join-secret.js'
+import { RECORD_LIST_LINES_MAX } from '../../src/cli/input/record-list.js'
+import { readSecret } from '../../src/features/logins/password-vault.js'
+import { CLUSTER_FILE, readClusterFile } from '../../src/node/start/cluster-file.js'
+import { LocalCluster } from '../cluster/local-cluster.js'
+import { runCommand } from '../cluster/run-command.js'
+import { SAVED_FORMS } from '../cluster/saved-forms.js'
+
+const SECRET = 'a secret that has enough characters\n'
+
+describe('a file that a person has saved', () => {
+  let cluster: LocalCluster
+  let cwd: string
+  let id: string
+  let proof: string
+
+  const run = async (line: string, input: string | Uint8Array = ''): ReturnType<typeof runCommand> =>
+    await runCommand(cluster, line.split(' '), { cwd, input })
+  const succeeds = async (line: string, input?: string | Uint8Array): Promise<string> => {
+    const { code, stdout, stderr } = await run(line, input)
+    expect(code, `${line}: ${stderr}`).to.equal(0)
+    return stdout + stderr
+  }
+  const textOf = async (name: string): Promise<string> => await readFile(join(cwd, name), 'utf8')
+
+  before(async () => {
+    cluster = await LocalCluster.start(1, { closed: true })
+    cwd = await mkdtemp(join(tmpdir(), 'catenary-saved-'))
+    await succeeds('stream create orders')
+    await succeeds('append orders --proof orders.proof', 'book\npen\n')
+    id = (await (await cluster.operator()).openStream('orders')).id
+    proof = (await run('prove orders 0 --seals seals.json')).stdout
+    await writeFile(join(cwd, 'short.json'), proof)
+    await succeeds('stream erase orders 1 --now --yes')
+    await succeeds('stream erasures orders --wait --statement erased.json')
+  })
+  after(async () => {
+    await Promise.all([cluster.stop(), rm(cwd, { recursive: true })])
+  })
+
+  for (const [index, [form, save]] of Object.entries(SAVED_FORMS).entries()) {
+    const saved = async (text: string): Promise<string> => {
+      await writeFile(join(cwd, 'saved'), save(text))
+      return join(cwd, 'saved')
+    }
+
+    it(`in ${form} has the same lines`, async () => {
+      const name = `people-${index}`
+      const text = 'ada,Zoë\nbob,🦊\nada,\n'
+      await succeeds(`stream create ${name} --key-index`)
+      await saved(text)
+      await succeeds(`append ${name} saved --key-separator , --tombstones --proof lines.proof`)
+      await succeeds(`append ${name} --key-separator , --tombstones --id run`, save(text))
+      const records = (await run(`read ${name} --json`)).stdout.trim().split('\n').map(line => JSON.parse(line))
+
+      expect(records.map(({ key, value }) => [key, value]))
+        .to.deep.equal([1, 2].flatMap(() => [['ada', 'Zoë'], ['bob', '🦊'], ['ada', undefined]]))
+      await succeeds('verify-proof lines.proof --any-stream --input saved --key-separator , --tombstones')
+      await saved('0\n\n 1 \n\n')
+      expect(await succeeds(`stream erase ${name} --list saved --yes`)).to.contain('to erase: 2 records')
+    })
+
+    it(`in ${form} has the same proofs, seals and statements`, async () => {
+      await saved(`${await textOf('orders.proof')}\n\n`)
+      await succeeds(`verify-proof saved --stream ${id}`)
+      await succeeds(`verify-proof saved saved --stream ${id}`)
+      await saved(`${await textOf('seals.json')}\n`)
+      await succeeds(`verify-proof short.json --seals saved --stream ${id}`)
+      await saved(`${await textOf('erased.json')}\n`)
+      await succeeds(`verify-proof saved --erasures --stream ${id}`)
+    })
+
+    it(`in ${form} has the same cluster and the same secrets`, async () => {
+      const original = join(cluster.dir, CLUSTER_FILE)
+      expect(await readClusterFile(await saved(`${await readFile(original, 'utf8')}\n`)))
+        .to.deep.equal(await readClusterFile(original))
+
+      await writeFile(join(cwd, 'secret'), SECRET)
+      expect(await readSecret(await saved(`${SECRET}\n`))).to.equal(SECRET.trim())
+      expect((await JoinSecret.read(join(cwd, 'saved'))).key).to.equal((await JoinSecret.read(join(cwd, 'secret'))).key)
+    })
+  }
+
+  it('is refused at its limit if it is the wrong one', async () => {
+    await using large = await open(join(cwd, 'large'), 'w')
+    await large.writeFile(await textOf('erased.json'))
+    await large.truncate(5 * 2 ** 30) // The rest is a hole, and more than one buffer or text can hold.
+    await writeFile(join(cwd, 'nested'), '['.repeat(60_000_000))
+    await writeFile(join(cwd, 'long'), '1\n'.repeat(RECORD_LIST_LINES_MAX + 1))
+    const cases = [
+      [`verify-proof large --erasures --stream ${id}`, 'more than 67108864 bytes'],
+      [`verify-proof short.json --seals large --stream ${id}`, 'over the limit of 67108864 bytes'],
+      [`verify-proof short.json --input large --stream ${id}`, 'do not match large'],
+      [`verify-proof nested --stream ${id}`, 'more than 2097152 values'],
+      ['stream erase orders --list large --yes', 'is too long for a height or a token'],
+      ['stream erase orders --list long --yes', 'more than 250000 lines']
+    ] as const
+
+    for (const [line, message] of cases) {
+      expect(await run(line)).to.include({ code: 1 }).and.have.property('stderr').that.contains(message)
+    }
+  })
+
+  it('says what append --id has written before a line that fails', async () => {
+    await succeeds('stream create prices --compact')
+    const { code, stderr } = await run('append prices --id run --key-separator :', 'a:1\nb:2\nno key\nc:3\n')
+
+    expect(code).to.equal(1)
+    expect(stderr).to.contain('appended 2 records, and left out 0 repeats, up to line 2').and.contain('--skip-lines 3')
+    expect(await succeeds('append prices --id run --key-separator : --skip-lines 3', 'a:1\nb:2\nno key\nc:3\n'))
+      .to.contain('appended 1 record')
+  })
+
+  it('is only readable by its owner if a command has written records into it', async () => {
+    await succeeds('stream create keyed --key-index')
+    await succeeds('table put keyed ada 1')
+    await succeeds('table get keyed ada --proof ada.json')
+    await succeeds('prove keyed --record-key ada --out ada')
+    await succeeds('verify-proof ada.json --any-stream --out ada.value')
+
+    for (const name of ['orders.proof', 'ada.json', 'ada', 'ada/0.json', 'ada.value']) {
+      expect((await stat(join(cwd, name))).mode & 0o077, name).to.equal(0)
+    }
+  })
+})

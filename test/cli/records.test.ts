@@ -56,18 +56,20 @@ describe('catenary with a stream of records', () => {
     try {
       await writeFile(join(shell.cwd, 'user'), 'ada:\u009b2JLondon\n')
       await shell.run('append users user --proof r.json --key-separator : --header source=import')
-      const { code, stdout } = await shell.run('verify-proof r.json --out value')
+      const { code, stdout } = await shell.run('verify-proof r.json --any-stream --out value')
 
       expect([code, stdout.split('\n').find(line => line.startsWith(' '))!.trim()]).to.deep.equal([
         0,
         '{"key":"ada","headers":[["source","import"]],"value":"\\u{9b}2JLondon"}'
       ])
       expect(await readFile(join(shell.cwd, 'value'), 'utf8')).to.equal('\u009b2JLondon')
-      expect(JSON.parse((await shell.run('verify-proof r.json --json')).stdout)).to.have.nested.property(
+      expect(JSON.parse((await shell.run('verify-proof r.json --any-stream --json')).stdout)).to.have.nested.property(
         'listed[0].key',
         'ada'
       )
-      expect((await shell.run('verify-proof r.json --out r.json')).stderr).to.contain('it is also the input')
+      expect((await shell.run('verify-proof r.json --any-stream --out r.json')).stderr).to.contain(
+        'it is also the input'
+      )
     } finally {
       await rm(shell.cwd, { recursive: true })
     }
@@ -79,8 +81,8 @@ describe('catenary with a stream of records', () => {
       await writeFile(join(shell.cwd, 'users'), 'ada:London\nalan:\n')
       const how = '--key-separator : --header source=import --tombstones'
       expect(await shell.run(`append users users --proof r.json ${how}`)).to.include({ code: 0 })
-      expect(await shell.run(`verify-proof r.json --input users ${how}`)).to.include({ code: 0 })
-      expect((await shell.run('verify-proof r.json --input users')).stderr).to.match(
+      expect(await shell.run(`verify-proof r.json --any-stream --input users ${how}`)).to.include({ code: 0 })
+      expect((await shell.run('verify-proof r.json --any-stream --input users')).stderr).to.match(
         /height 0 .*line 1 of users.*--key-separator/
       )
     } finally {

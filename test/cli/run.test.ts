@@ -592,7 +592,7 @@ describe('the command line', () => {
           )
           expect(JSON.parse(checked.stdout)).to.have.property('listed').with.length(1)
         }
-        expect((await shell.run('verify-proof one.json')).stderr).to.match(/--seals|the seals lead to/)
+        expect((await shell.run('verify-proof one.json --any-stream')).stderr).to.match(/--seals|the seals lead to/)
         expect(await shell.run('prove orders 17')).to.include({ code: 1 }).and.to.have.property('stderr').that.matches(
           /RecordNotFound/
         )
@@ -630,26 +630,27 @@ describe('the command line', () => {
           end: 2,
           copies: 3
         })
-        expect(JSON.parse((await shell.run('verify-proof r.json --json')).stdout)).to.include({
+        expect(JSON.parse((await shell.run('verify-proof r.json --any-stream --json')).stdout)).to.include({
           stream,
           isStreamConfirmed: false
         })
-        const unnamed = (await shell.run('verify-proof r.json')).stdout
+        const unnamed = (await shell.run('verify-proof r.json --any-stream')).stdout
         expect(unnamed).to.contain('r.json is consistent: 2 records of a stream that its creator named orders').and
           .contain('--stream <id>').and.not.contain('holds')
 
-        expect(await shell.run('verify-proof r.json --input other')).to.include({ code: 1 }).and.to.have.property(
-          'stderr'
-        ).that.matches(/^catenary: InvalidProof: .*height 1 .*line 2 of other\n$/)
+        expect(await shell.run('verify-proof r.json --any-stream --input other')).to.include({ code: 1 }).and.to.have
+          .property(
+            'stderr'
+          ).that.matches(/^catenary: InvalidProof: .*height 1 .*line 2 of other\n$/)
         expect((await shell.run('verify-proof r.json --stream nope')).stderr).to.match(
           /it is of stream b.* not of nope/
         )
         const file = await readFile(join(shell.cwd, 'r.json'), 'utf8')
         await writeFile(join(shell.cwd, 'r.json'), file.replace(/"signature": ".../, '"signature": "AAA'))
-        expect((await shell.run('verify-proof r.json')).stderr).to.match(
+        expect((await shell.run('verify-proof r.json --any-stream')).stderr).to.match(
           /^catenary: InvalidCertificate: .* signature of 12D3.* is wrong\n$/
         )
-        expect(await shell.run('verify-proof nothing.json')).to.include({ code: 1 })
+        expect(await shell.run('verify-proof nothing.json --any-stream')).to.include({ code: 1 })
         expect(await shell.run('append orders --proof r.json --ack master', 'x\n')).to.include({ code: 2 })
       } finally {
         await rm(shell.cwd, { recursive: true })
@@ -703,7 +704,7 @@ describe('the command line', () => {
     it('shows the cluster, with nodes that are unreachable', async () => {
       shell.cluster.node(1).isDown = true
       const { code, stdout } = await shell.run('status')
-      expect(code).to.equal(0)
+      expect(code).to.equal(1)
       expect(stdout).to.match(/127\.0\.0\.1:1 +no response; /).and.match(/could not .*refused/)
 
       for (const node of shell.cluster.nodes) {

@@ -273,7 +273,9 @@ describe('the audit of a range', () => {
     numbers(0, 14_000).forEach(number => writer.write(`${number}`))
     await writer.close()
     const file = await catenary('prove many --from start')
-    const verified = JSON.parse(await catenary(`verify-proof ${await save('many.proofs', file)} --json`)) as object
+    const verified = JSON.parse(
+      await catenary(`verify-proof ${await save('many.proofs', file)} --any-stream --json`)
+    ) as object
 
     expect(proofsIn(file).map(proof => (JSON.parse(proof) as { to: number }).to))
       .to.deep.equal([64, 576, 4_672, 12_864, 14_000])
@@ -282,7 +284,7 @@ describe('the audit of a range', () => {
     )
   })
 
-  it('is compared with an earlier proof in either order, but not with one outside of it', async () => {
+  it('is compared with an earlier proof, but not with one outside of it', async () => {
     const stream = await create('compared')
     const all = await append(stream, 0, 30)
     const earlier = all[18]!.height
@@ -291,28 +293,27 @@ describe('the audit of a range', () => {
     await save('all.proofs', await catenary('prove compared --from start'))
     await save('since.proofs', await catenary(`prove compared --from ${earlier + 1}`))
 
-    for (const files of ['earlier.json all.proofs', 'all.proofs earlier.json', 'earlier.json since.proofs']) {
+    for (const files of ['earlier.json all.proofs', 'earlier.json since.proofs']) {
       expect(await catenary(`verify-proof ${files} --stream ${stream.id}`))
         .to.contain(`are both valid, and have the same history below height ${earlier + 1}\n`)
     }
-    expect(await catenary('verify-proof all.proofs since.proofs')).to.contain('are both consistent')
+    expect(await catenary('verify-proof all.proofs since.proofs --any-stream')).to.contain('are both consistent')
       .and.contain('not checked: the id of the stream')
     for (const files of ['first.json earlier.json', 'since.proofs first.json']) {
       expect(await refusal(`verify-proof ${files} --stream ${stream.id}`)).to.contain('may be of different histories')
     }
   })
 
-  it("says that it hasn't checked the earlier proof's record if the range ends before it", async () => {
+  it("fails if the range ends before the earlier proof's record", async () => {
     const stream = await create('short')
     await append(stream, 0, 4)
     await save('kept.json', encodeProof(await stream.prove(3)))
     await save('short.proofs', await catenary('prove short --from start --until 3'))
     await save('long.proofs', await catenary('prove short --from start'))
 
-    expect(await catenary('verify-proof kept.json short.proofs')).to.contain(
-      'not checked: whether the stream still has the records of kept.json from height 3 on, because short.proofs ends before them'
-    )
-    expect(await catenary('verify-proof kept.json long.proofs')).not.to.contain('still has')
+    expect(await refusal('verify-proof kept.json short.proofs --any-stream'))
+      .to.contain('short.proofs lacks the records of kept.json from height 3 on')
+    expect(await catenary('verify-proof kept.json long.proofs --any-stream')).to.contain('the same history')
   })
 
   it("says that it hasn't checked signatures if it trusts one node", async () => {

@@ -694,7 +694,7 @@ describe('keys', () => {
       expect(await catenary('table put prices pear 3 --if-height 0')).to.equal('1\n')
       await catenary('table put prices apple 1')
       expect(await catenary('table get prices pear --proof pear.json')).to.equal('3\n')
-      expect(await catenary('verify-proof pear.json')).not.to.contain('exit')
+      expect(await catenary('verify-proof pear.json --any-stream')).not.to.contain('exit')
       expect(await catenary('table list prices')).to.equal('apple\t1\npear\t3\n')
       expect(await catenary('table list prices --prefix pe')).to.equal('pear\t3\n')
       expect(await catenary('table list prices/1')).to.equal('exit 1')

@@ -8,8 +8,8 @@ Start here, with the first command in a terminal of its own:
   catenary stream create orders          create a stream (Kafka: a topic)
   echo hello | catenary append orders    write a record
   catenary read orders                   print the records
-  catenary prove orders 0 > proof.json   prove the first record
-  catenary verify-proof proof.json       verify that proof without a cluster
+  catenary prove orders 0 > p.json       prove the first record
+  catenary verify-proof p.json --any-stream     verify that, without a cluster
   catenary status                        show the nodes
 
 All commands:

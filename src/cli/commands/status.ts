@@ -18,7 +18,7 @@ import type { NodeReport } from '../../api/surface.js'
 import type { Output } from '../output/terminal.js'
 import type { ClusterVersion } from '../../client/admin/cluster-version.js'
 
-export const command = defineCommand('status', 'show whether the cluster is healthy, its nodes, and any problems', {
+export const command = defineCommand('status', 'show the nodes and any problems; exits with 1 unless all is healthy', {
   example: '--watch',
   options: cli =>
     cli
@@ -27,6 +27,7 @@ export const command = defineCommand('status', 'show whether the cluster is heal
       .option('watch', { type: 'boolean', default: false, describe: 'refresh until Ctrl-C' })
       .option('every', everyOption),
   run: ({ cells, copies, watch, every }) => async ({ client, terminal, output }) => {
+    let problems: readonly string[] = []
     await eachLook({ everyMs: every, looks: watch ? 0 : 1 }, terminal, output, async signal => {
       const reports = await client.status({ signal })
       if (!watch && reports.every(report => report.status == null)) {
@@ -45,7 +46,7 @@ export const command = defineCommand('status', 'show whether the cluster is heal
       const atRisk = hasFailed || !isAnswered ? undefined : streamsAtRisk(counts)
       const byNode = reportsByNode(reports)
       const members = reportsByNode(withoutFormerNodes(reports))
-      const problems = findProblems(members, counts)
+      problems = findProblems(members, counts)
       const details = describeStatus(members.flat(), Date.now(), output, { listsCells: cells, listsAllShards: copies })
 
       return {
@@ -61,6 +62,9 @@ export const command = defineCommand('status', 'show whether the cluster is heal
         text: [describeVerdict(problems, members.length), details, ...risks].join('\n\n')
       }
     })
+    if (!watch && problems.length > 0) {
+      throw new Error('the cluster needs attention')
+    }
   }
 })
 

@@ -1,5 +1,6 @@
 /** Decides whether a cluster is healthy, for the first line of `catenary status`. */
 import { formatCount } from '../../base/format-count.js'
+import { kindOf } from '../../chain/index.js'
 import { isShort, isUnrestored } from './copy-counts.js'
 import { wrapped } from './table.js'
 import type { CopyCount, NodeReport } from '../../api/surface.js'
@@ -55,6 +56,7 @@ export function findProblems (
   add(nodesWith(({ freeBytes }) => freeBytes < ROOM_BYTES_MIN), 'node', 'almost no free disk space')
   add(counted.filter(isUnrestored).length, 'stream', 'not been restored')
   add(counted.filter(isShort).length, 'stream', 'too few copies')
+  add(lackingNodes(counted, nodes.length).length, 'stream', 'a higher replication than the cluster has nodes in use')
   add(shards.filter(isTroubled).length, 'copy', 'reported a problem', 'copies')
   add(counted.filter(count => count.zoneMajority?.isAvoidable === true).length, 'stream', 'too many copies in one zone')
   add(nodesWith(({ overloadedMs }) => overloadedMs != null), 'node', 'too much load')
@@ -68,9 +70,25 @@ export function findProblems (
 
 /** Returns one sentence about a cluster with these problems, and this number of nodes. */
 export function describeVerdict (problems: readonly string[], nodes: number): string {
-  return problems.length === 0
-    ? `Healthy: ${formatCount(nodes, 'node is', 'nodes are')} up, and no stream has a problem.`
-    : wrapped(`Needs attention: ${problems.join('; ')}.`)
+  if (problems.length > 0) {
+    return wrapped(`Needs attention: ${problems.join('; ')}.`)
+  }
+
+  return nodes === 1
+    ? 'Healthy: 1 node is up, and it has the only copy of each stream.'
+    : `Healthy: ${nodes} nodes are up, and no stream has a problem.`
+}
+
+/**
+ * Returns the users' streams that can't have as many copies as their setting asks for. A single node that has always
+ * had its streams alone promises no more than one copy, so it has no such streams.
+ */
+function lackingNodes (counts: readonly CopyCount[], nodes: number): CopyCount[] {
+  const isAlone = nodes === 1 && counts.every(({ hasMoved }) => !hasMoved)
+
+  return isAlone
+    ? []
+    : counts.filter(({ name, wanted, newest }) => kindOf(name).holds === 'data' && wanted < newest.replication)
 }
 
 function streamsOf (items: ReadonlyArray<{ readonly stream: string }>): Set<string> {

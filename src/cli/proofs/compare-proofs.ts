@@ -15,7 +15,9 @@ import type { Output, Terminal } from '../output/terminal.js'
  * Verifies two files of proofs, and that one of them contains the other's last hash. A hash fixes all blocks before it,
  * so only that shows a common history. If the files contradict each other, prints the nodes that have signed both.
  *
- * @throws {InvalidProofError} if a file is invalid, or unless the files are known to be of the same history
+ * @param files - the one that the auditor has kept, and a later one
+ * @throws {InvalidProofError} if a file is invalid, unless the files are known to be of the same history, or if the
+ *   later one ends before the kept one
  */
 export async function compareProofs (
   files: readonly [string, string],
@@ -59,12 +61,11 @@ export async function compareProofs (
   }
 
   const sameBelow = Math.min(one.coverage.to, other.coverage.to)
-  // The order of the files doesn't decide the verdict, but the first one usually is the one that the auditor has kept.
-  const unmatched = one.coverage.to > sameBelow
-    ? [
-      `not checked: whether the stream still has the records of ${one.name} from height ${sameBelow} on, because ${other.name} ends before them`
-    ]
-    : []
+  if (one.coverage.to > sameBelow) {
+    throw new InvalidProofError(
+      `${other.name} lacks the records of ${one.name} from height ${sameBelow} on, because it ends before them. They may have been removed. Ask for a proof up to the stream's end. If ${one.name} is the later file, name it second`
+    )
+  }
   await output.result(
     { contradiction: null, isStreamConfirmed, sameBelow, files: both.map(({ coverage }) => coverage) },
     [
@@ -72,7 +73,6 @@ export async function compareProofs (
       ...isStreamConfirmed ? [] : [uncheckedStreamLine(one.streamName)],
       ...both.map(({ name, coverage }) => `${name} has ${coverage.describe()}`),
       ...both.flatMap(({ name, coverage }) => coverage.uncheckedLines(name)),
-      ...unmatched,
       `not checked: whether the history was rewritten from height ${sameBelow} on, and whether records outside these ranges exist`
     ].join('\n')
   )

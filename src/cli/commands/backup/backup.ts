@@ -1,6 +1,6 @@
 import { isAbsolute, resolve } from 'node:path'
 import { realPathOf, resolveLocation } from '../../../features/archive/store/open-store.js'
-import { InvalidArgumentError } from '../../../base/errors.js'
+import { InvalidArgumentError, InvalidBackupError } from '../../../base/errors.js'
 import { backup, listBackupRuns, verifyBackup } from '../../../features/backup/index.js'
 import { lackedBy } from '../../../features/backup/folder/manifest.js'
 import { parseHttpAddress } from '../../../observe/http-address.js'
@@ -61,6 +61,10 @@ export const command = defineCommand(
               ]
           ))
           await output.result(runs, runs.length === 0 ? 'no completed runs' : table.toString())
+          const unreadable = runs.find(run => 'error' in run)
+          if (unreadable != null) {
+            throw new InvalidBackupError(unreadable.error)
+          }
         }
       }),
       defineCommand('forget <backup>', 'confirm that a backup was deleted, so that erasures no longer wait for it', {

@@ -9,6 +9,7 @@ import { checkFormat, FORMAT_WORDS, parseFormat, valueOf } from '../../input/rec
 import { UsageError } from '../../syntax/usage-error.js'
 import { authorOption, authorOptionsOf, authorsOf, signOption } from '../../options/authors.js'
 import { onlyGiven } from '../../../base/undefined-options.js'
+import { PRIVATE_FILE } from '../../output/private-file.js'
 import type { AppendResult, KeysOptions, StreamRecord, Table, WatchOptions } from '../../../api/surface.js'
 import type { ClusterContext } from '../../command.js'
 import type { Syntax } from '../../syntax/syntax.js'
@@ -51,7 +52,7 @@ export const command = defineCommand('table', 'get, put and watch the latest val
           throw new Error(`${name} has no value for the key ${recordKey}`)
         }
         if (proven != null) {
-          await writeFile(resolve(cwd, file!), encodeProof(proven.proof)).catch((err: unknown) => {
+          await writeFile(resolve(cwd, file!), encodeProof(proven.proof), PRIVATE_FILE).catch((err: unknown) => {
             throw new InvalidArgumentError(`--proof: could not write the file: ${(err as Error).message}`, {
               cause: err
             })

@@ -107,7 +107,7 @@ try {
     videos.write(new Uint8Array(64 * 1024))
     await videos.flush()
   }
-  await (await cluster.operator()).cluster.drain(cluster.file.nodes[1]!.peerId)
+  await (await cluster.operator()).cluster.drain(cluster.file.nodes[1]!.peerId, { acceptFewerCopies: true })
   await browser.open(`${server.url}#/`)
   await browser.textWith(/segments left, about/)
   await take('draining')

@@ -67,6 +67,7 @@ export type { Schema, StandardSchema, StoreOptions, TypedRecord, TypedTombstone 
 export type { NodeReport, ScrubReport } from '../client/admin/node-reports.js'
 export type {
   KafkaDefaultsOptions,
+  DrainOptions,
   RemoveOptions,
   StopOptions,
   TicketOptions,

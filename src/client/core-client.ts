@@ -29,14 +29,13 @@ import { ProvenSegments } from './read/proven-segments.js'
 import { FETCH_BLOCK_OPTIONS } from './read/read-options.js'
 import { Sessions } from './write/sessions.js'
 import { CoreStream } from './core-stream.js'
-import { askAnyNode } from './ask-any-node.js'
 import { onlyGiven } from '../base/undefined-options.js'
-import { allPages } from './all-pages.js'
 import { askAbout } from './ask-about.js'
 import { createPartitions } from './create-partitions.js'
 import { StreamHandles } from './stream-handles.js'
+import { listAll } from './list-all.js'
 import type { Recovery, StreamId } from '../chain/index.js'
-import type { ListPage, RemovedStream, StreamSummary } from '../protocols/admin/service.js'
+import type { RemovedStream, StreamSummary } from '../protocols/admin/service.js'
 import type { PeerAddresses } from '../protocols/directory/service.js'
 import type { NodeReport, ScrubReport } from './admin/node-reports.js'
 import type { RecoveredStream } from './admin/recover.js'
@@ -288,31 +287,23 @@ export class CoreClient<S extends CoreStream = CoreStream> {
   async listStreams (options: CallOptions = {}): Promise<StreamSummary[]> {
     const { signal } = CALL_OPTIONS.listStreams.of(options)
 
-    return this.#list('list the streams', signal, async (...asked) => this.#context.connector.listStreams(...asked))
+    return listAll(
+      this.#context,
+      'list the streams',
+      signal,
+      async (...asked) => this.#context.connector.listStreams(...asked)
+    )
   }
 
   /** Lists the removed streams that this client may restore, each with the time until which that is possible. */
   async listRemoved (options: CallOptions = {}): Promise<RemovedStream[]> {
     const { signal } = CALL_OPTIONS.listRemoved.of(options)
 
-    return this.#list(
+    return listAll(
+      this.#context,
       'list the removed streams',
       signal,
       async (...asked) => this.#context.connector.listRemoved(...asked)
-    )
-  }
-
-  /** Reads all pages of a list from one node. If that node fails, it starts again with the next node. */
-  async #list<T extends StreamSummary> (
-    what: string,
-    signal: AbortSignal | undefined,
-    page: (peer: PeerAddresses, page: ListPage, signal: AbortSignal) => Promise<readonly T[]>
-  ): Promise<T[]> {
-    return askAnyNode(
-      this.#context,
-      what,
-      signal,
-      async (peer, signal) => allPages(async after => page(peer, { after }, signal))
     )
   }
 

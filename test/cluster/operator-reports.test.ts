@@ -32,11 +32,22 @@ describe('what an operator is told', () => {
     expect(degraded.match(/^orders /gm)).to.have.length(2)
   })
 
-  it('warns of a drain that leaves fewer than three nodes', async () => {
+  it('refuses a drain that takes copies away, and never calls the result healthy', async () => {
     cluster = await VirtualCluster.start(4)
+    const run = async (line: string): ReturnType<typeof runCommand> => await runCommand(cluster, line.split(' '))
+    await run('stream create orders')
 
-    expect((await runCommand(cluster, ['node', 'drain', 'node-4'])).stderr).to.equal('')
-    expect((await runCommand(cluster, ['node', 'drain', 'node-3'])).stderr).to.contain('at most 2 copies')
+    const both = await Promise.all([run('node drain node-4'), run('node drain node-3')])
+    expect(both.map(({ code }) => code).sort()).to.deep.equal([0, 1])
+    expect(both.map(({ stderr }) => stderr).join()).to.contain('orders would only have 2 copies')
+    await cluster.sleep(20_000)
+    expect(await run('status')).to.include({ code: 0 })
+
+    expect(await run('node drain node-2')).to.include({ code: 1 })
+    expect(await run('node drain node-2 --accept-fewer-copies')).to.include({ code: 0 })
+    await cluster.sleep(20_000)
+    expect(await run('status')).to.include({ code: 1 }).and.have.property('stdout')
+      .that.contains('1 stream has a higher replication than the cluster has nodes in use')
   })
 
   it('does not blame the disk if a single node keeps one copy', async () => {

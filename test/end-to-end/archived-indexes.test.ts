@@ -473,7 +473,7 @@ describe('an indexed stream in the archive', () => {
       cluster.world.bucket.faultOf = (_, key, node) =>
         key.includes(stream.id) && !names.includes(node) ? 'failed' : undefined
       for (const node of former.slice(0, 2)) {
-        await client.cluster.drain(peerIdOf(node))
+        await client.cluster.drain(peerIdOf(node), { acceptFewerCopies: true })
       }
       await cluster.sleep(120_000)
     }

@@ -12,7 +12,7 @@ describe('a cluster with a draining node', () => {
     cluster = await VirtualCluster.start(3)
     client = await cluster.operator()
     draining = cluster.node(2).peerId
-    await client.cluster.drain(draining)
+    await client.cluster.drain(draining, { acceptFewerCopies: true })
     await cluster.sleep(5_000)
   })
 

@@ -28,7 +28,7 @@ describe('a node from which a stream has moved away, in a cluster that loses all
   async function move (stream: Stream): Promise<string> {
     const shardsNow = async (): Promise<string[]> => (await stream.info()).segments.at(-1)!.shards.map(s => s.peerId)
     const formerShard = (await shardsNow())[2]!
-    await client.cluster.drain(formerShard)
+    await client.cluster.drain(formerShard, { acceptFewerCopies: true })
     await eventually('the stream has moved', async () => !(await shardsNow()).includes(formerShard))
     await client.cluster.resume(formerShard)
     await cluster.sleep(SETTLE_MS)

@@ -7,7 +7,7 @@ describe('a node that starts from a snapshot of the catalog', () => {
     try {
       const operator = await cluster.operator()
       const remove = async (node: string): Promise<void> => {
-        await operator.cluster.drain(node)
+        await operator.cluster.drain(node, { acceptFewerCopies: true })
         await cluster.sleep(60_000)
         await operator.cluster.remove(node)
       }

@@ -71,7 +71,7 @@ describe('a locked topic with a single copy', () => {
   it('is read through every node after its copy has moved', async () => {
     const operator = await cluster.operator()
     const { peerId } = cluster.file.nodes[holder]!
-    await operator.cluster.drain(peerId)
+    await operator.cluster.drain(peerId, { acceptFewerCopies: true })
     await eventually(
       'the node is removed',
       async () => await operator.cluster.remove(peerId).then(() => true, () => false)

@@ -51,7 +51,7 @@ describe('the removal of a dead node with the only copy of a stream', () => {
     const first = [0, 1, 2, 3].find(index => cluster.pathsOf(index, id).length > 0)!
     const [last, ...others] = [0, 1, 2, 3].filter(index => index !== first) as [number, ...number[]]
     for (const index of [...others, first]) {
-      await client.cluster.drain(`node-${index + 1}`)
+      await client.cluster.drain(`node-${index + 1}`, { acceptFewerCopies: true })
       await cluster.sleep(10_000)
     }
     const orders = await client.openStream('orders')
@@ -118,7 +118,7 @@ describe('a node with the only copy of a stream', () => {
   it("isn't removed while it is down, if the only shard that answers has missed the stream's move to it", async () => {
     await start(6, { repairDelayMs: 3_600_000 })
     for (const index of [1, 2, 5]) {
-      await client.cluster.drain(peerOf(index))
+      await client.cluster.drain(peerOf(index), { acceptFewerCopies: true })
     }
     const orders = await client.createStream('orders', { content: 'bytes' })
     for (const index of [1, 2, 5]) {
@@ -150,7 +150,7 @@ describe('a node with the only copy of a stream', () => {
     cluster.killNode(3)
     await eventually('a node is lost', async () => (await client.cluster.nodes()).some(({ lost }) => lost != null))
     for (const index of [1, 2, 0]) {
-      await client.cluster.drain(peerOf(index))
+      await client.cluster.drain(peerOf(index), { acceptFewerCopies: true })
     }
 
     const needed = await client.cluster.needed(peerOf(0))
@@ -179,7 +179,7 @@ describe('a node with the only copy of a stream', () => {
     await assign(orders, [3, 4])
     await orders.lock()
     await cluster.sleep(3_000)
-    await client.cluster.drain(peerOf(4))
+    await client.cluster.drain(peerOf(4), { acceptFewerCopies: true })
 
     const failure = await failureOf(client.cluster.remove(peerOf(3), { force: true }))
     expect(failure).to.have.property('name', 'NodeLossError')
@@ -192,7 +192,7 @@ describe('a node with the only copy of a stream', () => {
       const orders = await client.createStream('orders', { content: 'bytes', replication: 1 })
       await assign(orders, [0])
       if (isDraining) {
-        await client.cluster.drain(peerOf(3))
+        await client.cluster.drain(peerOf(3), { acceptFewerCopies: true })
       }
       await cluster.sleep(3_000)
       const remover = await cluster.operator()
@@ -228,7 +228,7 @@ describe('a node with the only copy of a stream', () => {
       network.cut(peerOf(index), peerOf(4))
     }
     await cluster.startNode(5)
-    await client.cluster.drain(peerOf(5))
+    await client.cluster.drain(peerOf(5), { acceptFewerCopies: true })
     await cluster.sleep(20_000)
 
     const failure = await failureOf(client.cluster.remove(peerOf(5)))
@@ -258,7 +258,7 @@ describe('a node with the only copy of a stream', () => {
       if (change.nodeDraining != null) {
         await assign(orders, [3])
         await orders.lock()
-        await client.cluster.drain(peerOf(3))
+        await client.cluster.drain(peerOf(3), { acceptFewerCopies: true })
       }
       return await command(change, signal)
     }
@@ -295,7 +295,7 @@ describe('a node with the only copy of a stream', () => {
     const orders = await startWithFailingSuccessor()
     await assign(orders, [3])
     await client.admin[2].command({ shardsAssigned: { streamId: idToHash(orders.id), peers: [peerOf(1)] } })
-    await client.cluster.drain(peerOf(4))
+    await client.cluster.drain(peerOf(4), { acceptFewerCopies: true })
     await cluster.sleep(10_000)
     expect(await failureOf(client.cluster.remove(peerOf(4)))).to.have.property('name', 'NodeNeededError')
     await client.cluster.remove(peerOf(4), { acceptLoss: true })
@@ -311,7 +311,7 @@ describe('a node with the only copy of a stream', () => {
     const orders = await startWithFailingSuccessor()
     await client.admin[2].command({ shardsAssigned: { streamId: idToHash(orders.id), peers: [peerOf(3)] } })
     await orders.trim({ before: 'end' })
-    await client.cluster.drain(peerOf(4))
+    await client.cluster.drain(peerOf(4), { acceptFewerCopies: true })
     await cluster.sleep(10_000)
     expect(await failureOf(client.cluster.remove(peerOf(4)))).to.have.property('name', 'NodeNeededError')
     expect(await failureOf(client.cluster.remove(peerOf(4), { force: true }))).to.have.property('name', 'NodeLossError')
@@ -383,7 +383,7 @@ describe('a node with the only copy of a stream', () => {
     cluster.killNode(3)
     await cluster.stopNode(4)
     await cluster.startNode(4)
-    await client.cluster.drain(peerOf(4))
+    await client.cluster.drain(peerOf(4), { acceptFewerCopies: true })
     await cluster.sleep(60_000)
 
     const needed = await client.cluster.needed(peerOf(4))

@@ -70,7 +70,7 @@ describe('a compaction that cannot read its input', () => {
   it('logs no error if a new master has compacted the stream', async () => {
     const { master } = await stream.info()
     await compactDuring(async () => {
-      await client.cluster.drain(master!.peerId)
+      await client.cluster.drain(master!.peerId, { acceptFewerCopies: true })
       await cluster.sleep(SETTLE_MS)
       await stream.compact()
       await cluster.sleep(SETTLE_MS)

@@ -114,7 +114,7 @@ describe('a quota', () => {
     const newest = async (): Promise<readonly string[]> =>
       (await stream.info()).segments.at(-1)!.shards.map(({ peerId }) => peerId)
     const [leaving] = await newest()
-    await operator.cluster.drain(leaving!)
+    await operator.cluster.drain(leaving!, { acceptFewerCopies: true })
     await eventually('what is full goes elsewhere all the same', async () => !(await newest()).includes(leaving!))
     await operator.cluster.resume(leaving!)
 

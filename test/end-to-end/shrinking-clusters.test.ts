@@ -18,7 +18,7 @@ describe('a cluster of five nodes', () => {
     await orders.append('one')
 
     for (const { peerId } of cluster.file.nodes.slice(1)) {
-      await client.cluster.drain(peerId)
+      await client.cluster.drain(peerId, { acceptFewerCopies: true })
       await eventually('the node has drained', async () => (await client.cluster.needed(peerId)).length === 0)
       await client.cluster.remove(peerId)
     }

@@ -220,7 +220,7 @@ describe('a node whose cells are processes', () => {
   })
 
   it('keeps the directories of its cells when it is removed', async () => {
-    await client.cluster.drain(machine.name)
+    await client.cluster.drain(machine.name, { acceptFewerCopies: true })
     await eventually(
       'the node is removed',
       async () => await client.cluster.remove(machine.name, { force: true }).then(() => true, () => false)

@@ -172,7 +172,7 @@ describe('nodes with cells', () => {
     await stream.lock()
     await cluster.setCells(0, 1)
     await cluster.setCells(1, 1)
-    await client.cluster.drain('node-3')
+    await client.cluster.drain('node-3', { acceptFewerCopies: true })
     await eventually('it has drained', async () => (await client.cluster.needed('node-3')).length === 0, SETTLE_MS)
     await client.cluster.remove('node-3')
     cluster.killNode(2)
@@ -275,8 +275,11 @@ describe('nodes with cells', () => {
     await start([2, 2, 2, 3])
     const stream = await client.createStream('orders', { ...SMALL, partitions: 6 })
     await fill(stream, 150)
-    expect(await failureOf(client.cluster.drain('node-4.1'))).to.have.property('name', 'InvalidArgumentError')
-    await client.cluster.drain('node-4')
+    expect(await failureOf(client.cluster.drain('node-4.1', { acceptFewerCopies: true }))).to.have.property(
+      'name',
+      'InvalidArgumentError'
+    )
+    await client.cluster.drain('node-4', { acceptFewerCopies: true })
     await eventually('it has drained', async () => (await client.cluster.needed('node-4')).length === 0, SETTLE_MS)
     await client.cluster.remove('node-4')
     cluster.killNode(3)
@@ -310,7 +313,7 @@ describe('nodes with cells', () => {
     await eventually('a partition has moved', () => masterships()[1]![1]! > 0, SETTLE_MS)
     await fill(stream, 40)
     cluster.cellsOf(1)[1]!.die(true)
-    await client.cluster.drain('node-2')
+    await client.cluster.drain('node-2', { acceptFewerCopies: true })
     await cluster.sleep(20_000)
     expect(await failureOf(client.cluster.remove('node-2'))).to.have.property('name', 'NodeNeededError')
 
@@ -335,7 +338,7 @@ describe('nodes with cells', () => {
     await client.cluster.archive.enable({ keepLocalMs: 0 })
     await cluster.sleep(60_000)
     cluster.cellsOf(1)[1]!.die(true)
-    await client.cluster.drain('node-2')
+    await client.cluster.drain('node-2', { acceptFewerCopies: true })
     await cluster.sleep(20_000)
 
     expect(await failureOf(client.cluster.remove('node-2'))).to.have.property('name', 'NodeNeededError')
@@ -395,7 +398,7 @@ describe('nodes with cells', () => {
     await stream.lock()
     await cluster.setCells(node, 1)
     await cluster.stopNode(node)
-    await client.cluster.drain(name)
+    await client.cluster.drain(name, { acceptFewerCopies: true })
     await cluster.sleep(5_000)
     expect(await failureOf(client.cluster.remove(name))).to.have.property('name', 'NodeNeededError')
 

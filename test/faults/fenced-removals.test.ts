@@ -64,7 +64,7 @@ class Run {
   async play (bug: Bug | undefined): Promise<{ isRemoved: boolean, harm: string[] }> {
     const { copies, isSourceBehind } = this.#plan
     // The leaving node gets no segment before the move.
-    await this.#client.cluster.drain(this.#peerOf(LEAVING))
+    await this.#client.cluster.drain(this.#peerOf(LEAVING), { acceptFewerCopies: true })
     const orders = await this.#client.createStream('orders', { content: 'bytes', replication: copies })
     await this.#client.cluster.resume(this.#peerOf(LEAVING))
     this.#acknowledged.set(orders, [])
@@ -185,7 +185,7 @@ class Run {
     this.#breakCensus(bug)
 
     if (!force) {
-      await operator.cluster.drain(leaving)
+      await operator.cluster.drain(leaving, { acceptFewerCopies: true })
       await this.#cluster.sleep(6_000)
     }
     await operator.cluster.remove(leaving, { force })
@@ -319,7 +319,7 @@ describe('the removal of a node to which a stream with one copy is assigned', ()
   beforeEach(async () => {
     cluster = await VirtualCluster.start(NODES, { gossipLoss: 1 })
     client = await cluster.operator()
-    await client.cluster.drain(peerOf(LEAVING))
+    await client.cluster.drain(peerOf(LEAVING), { acceptFewerCopies: true })
     orders = await client.createStream('orders', { content: 'bytes', replication: 1 })
     await client.cluster.resume(peerOf(LEAVING))
     await assign(SOURCE)
@@ -354,7 +354,7 @@ describe('the removal of a node to which a stream with one copy is assigned', ()
         tell(message)
       }
     }
-    await client.cluster.drain(peerOf(LEAVING))
+    await client.cluster.drain(peerOf(LEAVING), { acceptFewerCopies: true })
     await assign(behind)
     await eventually('the stream has moved', () => runtimeOf(behind).shards.ownersOf(orders.id).length > 0)
     await cluster.sleep(2 * MOVE_MS)

@@ -78,7 +78,7 @@ describe('nodes that are started manually', () => {
     const listed = await say('node', 'list')
     expect(listed).to.include(first.peerId).and.include(second.peerId).and.include('left').and.include('right')
 
-    await operator.cluster.drain(first.peerId)
+    await operator.cluster.drain(first.peerId, { acceptFewerCopies: true })
     await eventually(
       'the first node is free to go',
       async () => (await operator.cluster.needed(first.peerId)).length === 0,

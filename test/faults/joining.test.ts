@@ -192,7 +192,7 @@ describe('a cluster that grows and shrinks', () => {
     expect(await failure(operator.cluster.remove(first!.peerId))).to.be.instanceOf(InvalidArgumentError).with.property(
       'message'
     ).that.includes('is not draining')
-    await operator.cluster.drain(first!.peerId)
+    await operator.cluster.drain(first!.peerId, { acceptFewerCopies: true })
     expect(await failure(operator.cluster.remove(first!.peerId))).to.be.instanceOf(NodeNeededError)
     for (let number = 100; number < 150; number++) {
       await stream.append(Buffer.alloc(1000, number))

@@ -73,7 +73,7 @@ async function take (
       await client.cluster.archive.flush({ stream: written.stream.id })
       return await cluster.sleep(5_000)
     case 'move':
-      await client.cluster.drain(`node-${one.node + 1}`)
+      await client.cluster.drain(`node-${one.node + 1}`, { acceptFewerCopies: true })
       await cluster.sleep(2_000)
       return await client.cluster.resume(`node-${one.node + 1}`)
     case 'restart':
@@ -97,7 +97,7 @@ async function remove (
   } else if (caller === 'a retiring cell') {
     cluster.world.machines[WITH_CELLS]!.life!.core!.cellRoster.keep(1)
   } else {
-    await client.cluster.drain(name)
+    await client.cluster.drain(name, { acceptFewerCopies: true })
   }
   await cluster.sleep(REMOVAL_MS)
   if (caller === 'an operator') {

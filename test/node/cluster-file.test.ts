@@ -15,7 +15,7 @@ import {
   nodeFolder,
   readClusterFile
 } from '../../src/node/start/cluster-file.js'
-import { KEY_FILE, loadKey, OPERATOR_KEY_FILE, peerIdOf } from '../../src/transport/keys.js'
+import { KEY_FILE, loadKey, makeKey, OPERATOR_KEY_FILE, peerIdOf } from '../../src/transport/keys.js'
 import { openNodeFolder } from '../../src/node/start/node-folder.js'
 import { foundCluster } from '../../src/node/start/join.js'
 import { needs } from '../needs.js'
@@ -87,6 +87,19 @@ describe('the file of a cluster', () => {
 
     expect(genesis.founding).to.deep.equal({ operators: [peerIdOf(await loadKey(key))], open: false, level: LEVEL_MAX })
     expect((await stat(key)).mode & 0o777).to.equal(0o600)
+  })
+
+  it("leaves no operator's key in the directory of a node that other machines can reach", async () => {
+    const other = await mkdtemp(join(tmpdir(), 'catenary-cluster-'))
+    const operator = peerIdOf(await makeKey(join(other, 'mine.key')))
+    const node = join(other, 'node')
+    expect(await failure(foundCluster(node, { listen: ['/ip4/0.0.0.0/tcp/4001'] }))).to.have.property('message')
+      .that.contains('needs --operator')
+
+    const { genesis } = await foundCluster(node, { operator })
+    expect(genesis.founding!.operators).to.deep.equal([operator])
+    expect(await readdir(node)).not.to.include(OPERATOR_KEY_FILE)
+    await rm(other, { recursive: true })
   })
 
   it('is not created where an operator key exists, which stays unchanged', async () => {

@@ -161,7 +161,7 @@ class Churn implements Changing {
   async #drainAndResume (other?: Member): Promise<Change> {
     const node = this.#dice.pick(this.nodes)
     await this.#taken(`draining ${node.name}`, async () => {
-      await this.operator.cluster.drain(node.peerId)
+      await this.operator.cluster.drain(node.peerId, { acceptFewerCopies: true })
     })
     const [killed] = await Promise.all([this.#killBeside(other, node), delay(this.#dice.between(1_000, 10_000))])
     await this.#taken(`resuming ${node.name}`, async () => {
@@ -173,7 +173,7 @@ class Churn implements Changing {
 
   async #leave (node: Member, other?: Member): Promise<Change> {
     await this.#taken(`draining ${node.name}`, async () => {
-      await this.operator.cluster.drain(node.peerId)
+      await this.operator.cluster.drain(node.peerId, { acceptFewerCopies: true })
     })
     const killed = await this.#killBeside(other, node)
     await this.#taken(`removing ${node.name}`, async () => {

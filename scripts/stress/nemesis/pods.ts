@@ -173,7 +173,7 @@ class StatefulSet implements Changing {
     for (const pod of this.#all.slice(REPLICAS).toReversed()) {
       const { peerId, name } = pod
       await untilTaken(`draining ${name}`, async () => {
-        await this.operator.cluster.drain(peerId)
+        await this.operator.cluster.drain(peerId, { acceptFewerCopies: true })
       }, signal)
       await untilTaken(`removing ${name}`, async () => {
         await this.operator.cluster.remove(peerId)

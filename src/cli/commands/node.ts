@@ -18,9 +18,6 @@ import type { ClusterContext } from '../command.js'
 import type { Output } from '../output/terminal.js'
 import type { Syntax } from '../syntax/syntax.js'
 
-/** With fewer nodes, no majority is left when one of them fails. */
-const FAILOVER_NODES_MIN = 3
-
 const withNode = (cli: Syntax): Syntax<{ node: string }> =>
   cli.positional('node', {
     type: 'string',
@@ -66,21 +63,18 @@ export const command = defineCommand('node', 'run a node until Ctrl-C, or manage
     ),
     defineCommand('drain <node>', "move a node's data to other nodes", {
       example: 'node-2',
-      options: withNode,
-      run: ({ node: id }) => atNode(id, async (peerId, { client, terminal, output }) => {
-        await client.cluster.drain(peerId, { signal: terminal.interrupt })
+      options: cli =>
+        withNode(cli).option('accept-fewer-copies', {
+          type: 'boolean',
+          default: false,
+          describe: 'even if too few nodes are left for all copies of each stream'
+        }),
+      run: ({ node: id, acceptFewerCopies }) => atNode(id, async (peerId, { client, terminal, output }) => {
+        await client.cluster.drain(peerId, { acceptFewerCopies, signal: terminal.interrupt })
         await output.result(
           { node: peerId, draining: true },
           `draining ${output.named(peerId)}. To see the progress: ${shell`catenary node info ${id}`}`
         )
-        const nodes = await client.cluster.nodes({ signal: terminal.interrupt })
-        const left = nodes.filter(({ draining, lost }) => draining == null && lost == null).length
-        if (left < FAILOVER_NODES_MIN) {
-          const copies = formatCount(left, 'copy', 'copies')
-          output.note(
-            `Streams will have at most ${copies}, and will stop if a node fails. Add a node, or cancel the drain with: catenary node resume ${id}`
-          )
-        }
       })
     }),
     defineCommand('resume <node>', 'cancel a drain', {
@@ -139,7 +133,7 @@ export const command = defineCommand('node', 'run a node until Ctrl-C, or manage
     const options = nodeArgumentsOf(values)
     const { data, cluster, init, join, expect, operator, zone } = options
     if (data == null) {
-      throw new UsageError('--data is missing: catenary node --data <directory>')
+      throw new UsageError('--data is missing: catenary node --data DIRECTORY')
     }
     if ([cluster != null, init, join != null, expect != null].filter(Boolean).length > 1) {
       throw new UsageError("--cluster, --init, --join and --expect can't be combined")
@@ -147,8 +141,10 @@ export const command = defineCommand('node', 'run a node until Ctrl-C, or manage
     if (zone != null && !init && join == null && expect == null) {
       throw new UsageError('--zone requires --init, --join or --expect: an existing node keeps its zone')
     }
-    if (expect == null && operator != null) {
-      throw new UsageError('--operator requires --expect: an existing cluster has operators, who can grant permissions')
+    if (expect == null && !init && operator != null) {
+      throw new UsageError(
+        '--operator requires --init or --expect: an existing cluster has operators, who can grant permissions'
+      )
     }
     return async ({ options: { trustKey: trustKeys }, backend, terminal, output }) => {
       if (trustKeys != null && join == null) {

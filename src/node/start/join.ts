@@ -34,6 +34,7 @@ import { checkFree, freePorts } from './free-ports.js'
 import { claimFolder } from './node-folder.js'
 import { announced, nodeName, path, tcpAddress } from './validators.js'
 import { BUILD } from '../../base/level.js'
+import { isLoopback } from './listener.js'
 import type { Logger } from '../../base/log.js'
 import type { Height, CatalogChange, Signer } from '../../chain/index.js'
 import type { ClusterFile, ClusterNode } from '../../cluster/members.js'
@@ -68,7 +69,16 @@ export const PLACE_TABLE: OptionTable<PlaceOptions> = {
   announce: listOf(announced, ADDRESSES_MAX),
   zone: text(NODE_ZONE_BYTES_MAX)
 }
-const FOUND_OPTIONS = new Options('foundCluster', PLACE_TABLE)
+
+export interface FoundOptions extends PlaceOptions {
+  /**
+   * The peer id of the key that has all permissions, and that restores backups. It is required if other machines can
+   * reach the node. @default a new key in the node's directory
+   */
+  readonly operator?: string | undefined
+}
+
+const FOUND_OPTIONS = new Options('foundCluster', { ...PLACE_TABLE, operator: peer })
 
 export interface JoinOptions extends PlaceOptions {
   /** the new keys with which the cluster was restored, whose recoveries the node accepts @default none */
@@ -98,8 +108,8 @@ const JOIN_OPTIONS = new Options(
  * @throws {WrongDirectoryError} if the directory already contains a node
  * @throws {InvalidArgumentError} naming the invalid option
  */
-export async function foundCluster (folder: string, options: PlaceOptions = {}): Promise<ClusterFile> {
-  const place = FOUND_OPTIONS.of(options)
+export async function foundCluster (folder: string, options: FoundOptions = {}): Promise<ClusterFile> {
+  const { operator: given, ...place } = FOUND_OPTIONS.of(options)
   path.needed.check(folder, 'foundCluster: directory')
   if (await exists(join(folder, CLUSTER_FILE))) {
     throw new WrongDirectoryError(folder, 'already contains a node. Start it without --init')
@@ -116,10 +126,15 @@ export async function foundCluster (folder: string, options: PlaceOptions = {}):
       `has an ${OPERATOR_KEY_FILE} already, which is never written over; nothing is made`
     )
   }
+  if (given == null && !(place.listen ?? []).every(address => isLoopback(address.split('/')[2]!))) {
+    throw new InvalidArgumentError(
+      "A node that other machines can reach needs --operator, because a key in the node's directory would be lost with that directory, and restores need it. Run catenary key new on your own machine, and pass the peer id that it prints"
+    )
+  }
   await checkFree(place.listen ?? [])
 
   const peerId = peerIdOf(await makeKey(join(folder, KEY_FILE)))
-  const operator = peerIdOf(await makeKey(join(folder, OPERATOR_KEY_FILE)))
+  const operator = given ?? peerIdOf(await makeKey(join(folder, OPERATOR_KEY_FILE)))
   const node = await describe(peerId, await initFolder(folder), place)
   const cluster = clusterOf(
     [node],

@@ -144,7 +144,7 @@ export class ErasureSite {
     const machine = cluster.world.machines[index]!
     const force = this.#down != null
     this.holders.machines.add(await cluster.joinNode(`node-${++this.#names}`, client))
-    await client.cluster.drain(machine.peerId)
+    await client.cluster.drain(machine.peerId, { acceptFewerCopies: true })
     await eventually('the node can be removed', async () => {
       await cluster.sleep(3_000)
       return await client.cluster.remove(machine.peerId, { force }).then(() => true, (err: Error) => {

@@ -433,7 +433,7 @@ describe('nodes with an archive', () => {
     await cluster.pass(3_000)
     const holders = cluster.machines.filter(machine => cluster.filesOf(machine, orders.id).length > 0)
     const leaving = holders[0]!.peerId
-    await cluster.until(cluster.operator.cluster.drain(leaving))
+    await cluster.until(cluster.operator.cluster.drain(leaving, { acceptFewerCopies: true }))
     await cluster.pass(15_000) // a new holder looks for its segments every 5 s
     await cluster.until(cluster.operator.cluster.remove(leaving))
     await cluster.pass(1_000)

@@ -95,7 +95,7 @@ class MovingCopies {
       cluster.isolate(machine)
       this.#repair = () => cluster.network.healAll()
     } else {
-      await cluster.until(cluster.operator.cluster.drain(machine.peerId))
+      await cluster.until(cluster.operator.cluster.drain(machine.peerId, { acceptFewerCopies: true }))
       this.#repair = async () => await cluster.until(cluster.operator.cluster.resume(machine.peerId))
     }
   }

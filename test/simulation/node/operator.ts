@@ -92,7 +92,7 @@ export class SimOperator {
       const { name, peerId } = oneOf(this.#world, this.#staying)!
       this.#world.trace?.(`${name} is the last one to drain`)
       await this.#until(async () => {
-        await this.#client.cluster.drain(peerId)
+        await this.#client.cluster.drain(peerId, { acceptFewerCopies: true })
       })
       await this.#until(async () => {
         await this.#client.cluster.remove(peerId)
@@ -309,7 +309,7 @@ export class SimOperator {
     const { trace, coverage, random: generator } = this.#world
     trace?.(`${name} starts to drain`)
     await this.#until(async () => {
-      await this.#client.cluster.drain(peerId)
+      await this.#client.cluster.drain(peerId, { acceptFewerCopies: true })
     })
     coverage.count('drains')
     const isTakenBack = this.#staying.length <= STAYING_MIN || random(generator) < 0.5

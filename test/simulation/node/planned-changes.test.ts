@@ -44,7 +44,7 @@ describe('a writer during a planned change', () => {
   it('waits for no node that is slow to learn that a drained master has sealed its segment', async () => {
     const drained = master()
     const slow = follower()
-    await cluster.until(cluster.operator.cluster.drain(drained.peerId))
+    await cluster.until(cluster.operator.cluster.drain(drained.peerId, { acceptFewerCopies: true }))
     slow.life!.process.stop()
     await cluster.pass(2_500)
     slow.life!.process.goOn()
@@ -82,7 +82,7 @@ describe('a writer during a planned change', () => {
     }
     const drained = follower()
     const ownersAt = (machine: Machine): SegmentOwner[] => [...machine.life!.core!.owners]
-    await cluster.until(cluster.operator.cluster.drain(drained.peerId))
+    await cluster.until(cluster.operator.cluster.drain(drained.peerId, { acceptFewerCopies: true }))
 
     let most = 0
     for (let ms = 0; ms < 10_000 && ownersAt(drained).length > 0; ms++) {
@@ -155,7 +155,7 @@ describe('a writer during a planned change', () => {
     const spare = cluster.machines.find(({ peerId }) => !shards.some(shard => shard.peerId === peerId))!
     await cluster.until(spare.life!.core!.stop())
     spare.die(true)
-    await cluster.until(cluster.operator.cluster.drain(shards[2]!.peerId))
+    await cluster.until(cluster.operator.cluster.drain(shards[2]!.peerId, { acceptFewerCopies: true }))
     await cluster.pass(2_000)
     spare.start(cluster.cluster)
     await cluster.pass(4_000)

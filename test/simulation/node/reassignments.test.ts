@@ -188,7 +188,7 @@ describe('a reassignment of a partition with sealed segments', () => {
     }
 
     await reassign([3])
-    await cluster.until(cluster.operator.cluster.drain(cluster.machines[1]!.peerId))
+    await cluster.until(cluster.operator.cluster.drain(cluster.machines[1]!.peerId, { acceptFewerCopies: true }))
     expect(await neededOf(2)).to.include(0)
     await cluster.comesTo([], async () => await neededOf(2))
     lose(1, 2)

@@ -205,7 +205,7 @@ describe('a stream that gets another replication', () => {
     }
 
     await alter(stream, 3)
-    await cluster.until(cluster.operator.cluster.drain(first!.peerId))
+    await cluster.until(cluster.operator.cluster.drain(first!.peerId, { acceptFewerCopies: true }))
     expect(await wantedCopies()).to.deep.equal([3])
     await cluster.comesTo([], wantedCopies)
     first!.leave()

@@ -13,12 +13,13 @@ from datetime import datetime, timedelta, timezone
 from functools import reduce
 
 from verify import SETTINGS, InvalidProof, _Chain, _check, _check_stream, _has_majority, _has_signed
-from verify import _id, _id_text, _Message, _recovery_ids, _sha
+from verify import _id, _id_text, _input, _Message, _recovery_ids, _sha
 
 EPOCH = datetime(1970, 1, 1, tzinfo=timezone.utc)
 LATEST_SECOND = 253402300799
 STATES = {"done": "done", "kept": "kept", "waiting": "waiting", "action": "your action"}
 MISSING = "its statement is missing. If the node is down, an operator has to start it or remove it"
+NOTHING_FOUND = "nothing was found: no record has matched the search. Check its key or header"
 NOT_COVERED = "not covered: what consumers, exports, drills and other clusters have stored"
 NOT_CHECKED = "not checked: whether the statements are true, and whether there are later erasures"
 TYPE = "catenary-erasure-statement"
@@ -180,7 +181,9 @@ def _lines(name, reference, groups, places):
     title = f"erasures of {name}" if reference is None else f"erasure {reference.decode()} of {name}"
     readers = f". These groups read {name}: {', '.join(groups)}" if groups else ""
     ordered = sorted(places.items(), key=lambda item: list(STATES).index(item[0][1]))
-    lines = [f"{title}: {state}", *(_line(*place, nodes) for place, nodes in ordered), NOT_COVERED + readers]
+    first = [NOTHING_FOUND] if any(detail == NOTHING_FOUND for _, _, detail, _ in places) else []
+    listed = [_line(*place, nodes) for place, nodes in ordered if place[2] != NOTHING_FOUND]
+    lines = [*first, f"{title}: {state}", *listed, NOT_COVERED + readers]
     return state, [re.sub(r"[\x00-\x1f\x7f-\x9f]", "?", line) for line in lines]
 
 
@@ -230,7 +233,7 @@ if __name__ == "__main__":
     if len(sys.argv) < 2:
         sys.exit(__doc__)
     try:
-        result, report = verify(sys.stdin.read(), sys.argv[1], sys.argv[2:])
+        result, report = verify(_input().read(), sys.argv[1], sys.argv[2:])
     except InvalidProof as error:
         sys.exit(f"The file is invalid: {error}")
     print(*report, sep="\n")

@@ -680,7 +680,7 @@ describe('the report of an erasure', function () {
     expect((await orders.eraseKey('ada', NOW)).map(({ records: blocks }) => blocks)).to.deep.equal([0])
     await erasedInCluster(orders)
     await backup(client, folder)
-    expect((await linesOf()).slice(2)).to.deep.equal([
+    expect((await linesOf()).slice(3)).to.deep.equal([
       " waiting the backup B: older runs may have records that the search couldn't see. They expire, or a lower --keep deletes them",
       ' your action invoices: it has results of records that are gone. Find them, and run catenary stream erase invoices with the same reference (if it has none: erasure-NUMBER). Without a key or a header, add --searched'
     ])

@@ -73,7 +73,7 @@ describe('a node from which a stream has moved away, in a cluster that loses all
 
   it("deletes a key's compacted values before it states that the key is erased", async () => {
     await overwrite()
-    await orders.eraseKey('ada', { delayMs: 0 })
+    await orders.eraseKey('ada', { delayMs: 0, tombstone: false })
     await orders.erasures.gone()
 
     expect(cluster.filesWith('old address')).to.deep.equal([])
@@ -86,7 +86,7 @@ describe('a node from which a stream has moved away, in a cluster that loses all
     await orders.append({ key: 'ada', value: 'new address' })
     await orders.alter({ compact: true })
     await orders.compact()
-    await orders.eraseKey('ada', { delayMs: 0 })
+    await orders.eraseKey('ada', { delayMs: 0, tombstone: false })
     await cluster.sleep(30_000)
     await cluster.startNode(away)
     await orders.erasures.gone()
@@ -102,7 +102,7 @@ describe('a node from which a stream has moved away, in a cluster that loses all
     await cluster.stopNode(away)
     await orders.append({ key: 'ada', value: 'new address' })
     await orders.compact()
-    await orders.eraseKey('ada', { delayMs: 0 })
+    await orders.eraseKey('ada', { delayMs: 0, tombstone: false })
     await cluster.sleep(30_000)
     await orders.trim({ before: 'end' })
     await cluster.startNode(away)
@@ -121,7 +121,7 @@ describe('a node from which a stream has moved away, in a cluster that loses all
     await cluster.sleep(15_000)
     await orders.append({ key: 'ada', value: 'new address' })
     await orders.compact()
-    await orders.eraseKey('ada', { delayMs: 0 })
+    await orders.eraseKey('ada', { delayMs: 0, tombstone: false })
     await cluster.sleep(40_000)
     const { catalog, claims, eraser } = core!.runtime
     claims.receive = () => {} // The catalog arrives before the first heartbeats.
@@ -142,7 +142,7 @@ describe('a node from which a stream has moved away, in a cluster that loses all
     })
     const coordinators = await Promise.allSettled(TRANSACTION_STREAMS.map(async name => await client.openStream(name)))
     await move(coordinators.find(result => result.status === 'fulfilled')!.value)
-    await orders.eraseKey('ada', { delayMs: 0 })
+    await orders.eraseKey('ada', { delayMs: 0, tombstone: false })
     await orders.erasures.gone()
 
     expect(cluster.filesWith('old address')).to.deep.equal([])

@@ -7,6 +7,7 @@ import { collect } from '../cluster/keyed-records.js'
 import { mountStore } from '../cluster/memory-directory.js'
 import { VirtualCluster } from '../cluster/virtual-cluster.js'
 import { envelopesIn, HttpClient, nextData, problemIn, succeeded } from '../features/http-api/http-client.js'
+import { erasedInCluster } from '../cluster/erasure-reports.js'
 import type { Client, GrantOptions, Stream, StreamSettings } from '../../src/api/surface.js'
 import type { Answer, RequestHeaders, ServerEvent } from '../features/http-api/http-client.js'
 
@@ -501,7 +502,7 @@ describe('a key at a path of its own', () => {
       await http.post(path, '"secret"', producer(0))
       const events = await nodes[1].events(`${path}?offset=now&live=sse`)
       await stream.eraseKey('ada', { delayMs: 0 })
-      await stream.erasures.gone()
+      await erasedInCluster(stream)
       const answers = [
         await http.post(path, '"secret"', producer(0)),
         await http.put(path, '"secret"', withId('a')),

@@ -10,6 +10,8 @@ import type { ErasureStatement, StatedPlace } from './erasure-statement.js'
 const PLACE_STATES = ['done', 'kept', 'waiting', 'action'] as const
 const MISSING = 'its statement is missing. If the node is down, an operator has to start it or remove it'
 const NOT_COVERED = 'not covered: what consumers, exports, drills and other clusters have stored'
+/** The detail of a place with which a node states that no reported erasure has any record. It leads the report. */
+export const NOTHING_FOUND = 'nothing was found: no record has matched the search. Check its key or header'
 /** the last second of the year 9999, in microseconds since 1970 */
 const LATEST_MICROS = 253_402_300_799e6
 
@@ -93,10 +95,18 @@ export function concerns (
 export function reportLines ({ name, reference, state, places, groups }: JoinedReport): string[] {
   const title = reference == null ? `erasures of ${name}` : `erasure ${reference} of ${name}`
   const readers = groups.length === 0 ? '' : `. These groups read ${name}: ${groups.join(', ')}`
-  const lines = places.map(place => `  ${wordsOfState(place).padEnd(11)}  ${describePlace(place)}`)
+  const lines = places.filter(({ detail }) => detail !== NOTHING_FOUND).map(place =>
+    `  ${wordsOfState(place).padEnd(11)}  ${describePlace(place)}`
+  )
 
   // A node could otherwise forge whole lines.
-  return [`${title}: ${state}`, ...lines, NOT_COVERED + readers].map(line => line.replaceAll(/\p{Cc}/gu, '?'))
+  return [...hasFoundNothing({ places }) ? [NOTHING_FOUND] : [], `${title}: ${state}`, ...lines, NOT_COVERED + readers]
+    .map(line => line.replaceAll(/\p{Cc}/gu, '?'))
+}
+
+/** Returns true if the reported erasures have searched, and have found no record. */
+export function hasFoundNothing ({ places }: Pick<JoinedReport, 'places'>): boolean {
+  return places.some(({ detail }) => detail === NOTHING_FOUND)
 }
 
 /** Returns a place's line of a report, without its state. */

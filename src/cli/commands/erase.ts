@@ -1,6 +1,4 @@
 /** The command that destroys the data of single blocks. */
-import { readFile } from 'node:fs/promises'
-import { resolve } from 'node:path'
 import { CatenaryError, NotAllowedError } from '../../base/errors.js'
 import { fromText, idToHash, ownNameOf } from '../../chain/index.js'
 import { DELAY_MS } from '../../client/admin/erasures.js'
@@ -14,7 +12,7 @@ import {
   searchStream,
   withCoverage
 } from '../../client/admin/key-erasure.js'
-import { requestAsOne } from '../../client/admin/requests-of-erasure.js'
+import { firstOf, requestAsOne } from '../../client/admin/requests-of-erasure.js'
 import { NOTHING_SEARCHED } from '../../protocols/admin/nothing-searched.js'
 import { numberOption, textOption } from '../syntax/arguments.js'
 import { defineCommand } from '../command.js'
@@ -89,7 +87,7 @@ export const eraseCommand = defineCommand<EraseArguments>(
           type: 'boolean',
           default: true,
           describe:
-            'with --record-key alone, in a stream with a key index: first delete the key, so that consumers drop its value. The tombstone contains the key; --no-tombstone omits it'
+            'with --record-key alone, in a stream with a key index: first delete the key, so that consumers drop its value. The tombstone contains the key, and is erased after 24 hours; --no-tombstone omits it'
         })
         .option(
           'reference',
@@ -177,12 +175,15 @@ async function eraseBlocks (
       await checkSelectedKeys(partition, blocks, signal)
     }
   }
+  if (selector != null && found.every(({ blocks }) => blocks.length === 0)) {
+    output.note(NOTHING_FOUND)
+  }
   for (const { partition, blocks, hasUnsearched } of found) {
     const name = ownNameOf(partition.settings)
     output.note(`to erase: ${formatCount(blocks.length, 'record')} of ${name}`)
     if (hasUnsearched === true) {
       output.note(
-        `${name} has lost records, which can't be searched. The erasure is done once all files with those records are deleted`
+        `${name} was trimmed, compacted or restored, so older files may have records that can't be searched. The erasure is done once those files are deleted`
       )
     }
   }
@@ -209,7 +210,7 @@ async function requestInEach (
   for (const one of found) {
     const name = ownNameOf(one.partition.settings)
     const isPartial = one !== found.at(-1) || refused.length > 0
-    const role = { isPartial, first: requested[0]?.height, isOfPartition }
+    const role = { isPartial, first: firstOf(requested), isOfPartition }
     try {
       requested.push(...(await requestAll(one, options, role)).map(erasure => ({ ...erasure, name })))
     } catch (err) {
@@ -283,12 +284,14 @@ async function writeTombstones (
       continue
     }
     const name = ownNameOf(one.partition.settings)
-    const added = deleted.found.blocks.length - one.blocks.length
-    output.note(`deleted the key in ${name}: its tombstone at height ${deleted.height} still contains the key itself`)
+    const added = deleted.blocks.length - one.blocks.length
+    output.note(
+      `deleted the key in ${name}: its tombstone at height ${deleted.tombstone!.height} is erased in 24 hours`
+    )
     if (added > 0) {
       output.note(`also to erase: ${formatCount(added, 'record')} of ${name}, written since the search`)
     }
-    toErase[index] = deleted.found
+    toErase[index] = deleted
   }
 
   return toErase
@@ -325,10 +328,11 @@ async function listedBlocks (
 async function namedBlocks (
   stream: Stream,
   { records = [], list, searched }: ErasePlan,
-  { cwd, interrupt: signal }: Terminal
+  terminal: Terminal
 ): Promise<FoundBlocks[]> {
-  const lines = list == null ? records : (await readFile(resolve(cwd, list), 'utf8')).split('\n')
-  const texts = lines.map(text => text.trim()).filter(text => text !== '')
+  const signal = terminal.interrupt
+  const given = list == null ? records : await readRecordList(list, terminal)
+  const texts = given.map(text => text.trim()).filter(text => text !== '')
   if (texts.length === 0 && !searched) {
     throw new Error(`nothing to erase: ${list ?? 'the command'} names no records`)
   }

@@ -4,8 +4,8 @@ import { resolve } from 'node:path'
 import { BusyError } from '../../base/errors.js'
 import { systemClock } from '../../base/clock.js'
 import { retry } from '../../base/retry.js'
-import { describePlace, encodeErasureFile, reportLines, toBase64, toHex } from '../../chain/index.js'
-import { lackingPartitions } from '../../chain/proofs/erasure-file.js'
+import { describePlace, encodeErasureFile, recoveryOf, reportLines, toBase64, toHex } from '../../chain/index.js'
+import { lackingPartitions, wholeStreamOf } from '../../chain/proofs/erasure-file.js'
 import { joinedReport, settledTogether } from '../../client/admin/erasure-reports.js'
 import { erasureStateOf } from '../../client/admin/erasure-state.js'
 import { textOption } from '../syntax/arguments.js'
@@ -69,9 +69,10 @@ export const erasuresCommand = defineCommand(
       }
       const report = reported.length === 0 ? undefined : joinedReport(reported.map(({ report }) => report))
       await learnKeyNames({ client, terminal, output })
+      const parts = [tablesOf(name, all, output), report == null ? [] : reportLines(report)]
       await output.result(
         all.length === 1 ? jsonOf(all[0]!) : { ...reportJson(report), partitions: all.map(jsonOf) },
-        [...tablesOf(name, all, output), ...report == null ? [] : reportLines(report)].join('\n')
+        (report != null && hasFoundNothing(report) ? parts.reverse() : parts).flat().join('\n')
       )
       if (statement != null) {
         if (report == null) {
@@ -85,7 +86,13 @@ export const erasuresCommand = defineCommand(
           )
         }
         await writeFile(resolve(cwd, statement), encodeErasureFile(evidence))
-        output.note(`wrote ${statement}. To check it: catenary verify-proof ${statement} --erasures`)
+        const [first] = evidence
+        const which = first!.genesisBytes.length === 0 ? ['--any-stream'] : ['--stream', wholeStreamOf(first!)]
+        const recoveries = new Set(evidence.flatMap(({ seals }) => seals.flatMap(seal => recoveryOf(seal)?.id ?? [])))
+        const options = [...which, ...[...recoveries].flatMap(id => ['--recovery', id])]
+        output.note(
+          `wrote ${statement}. To check it: ${shell`catenary verify-proof ${statement} --erasures ${options}`}`
+        )
       }
       if (wait && report != null) {
         exitUnlessDone(report)

@@ -4,6 +4,7 @@ import { verifySignature } from '../../transport/signatures.js'
 import { exitUnlessDone } from '../output/erasure-outcome.js'
 import { formatCount, formatTime } from '../syntax/sizes.js'
 import { onlyGiven } from '../../base/undefined-options.js'
+import { hasFoundNothing, NOTHING_FOUND } from '../../chain/proofs/erasure-report.js'
 import type { ProvenErasures, VerifyProofOptions } from '../../chain/index.js'
 import type { Output } from '../output/terminal.js'
 
@@ -38,7 +39,7 @@ export async function checkErasureFile (
       }))
     },
     [
-      `${file} is ${verdict}`,
+      `${file} is ${verdict}${hasFoundNothing(report) ? `, but ${NOTHING_FOUND}` : ''}`,
       ...isStreamConfirmed ? [] : [unchecked],
       ...streams.flatMap(linesOf),
       ...reportLines(report),

@@ -15,7 +15,14 @@ import { allDueErasures, allErasures, erasuresAt } from '../read/erasure-pages.j
 import { askAnyNode } from '../ask-any-node.js'
 import { NodeReports } from './node-reports.js'
 import type { OptionTable } from '../../base/options.js'
-import type { ErasureEvidence, ErasureStatement, Height, JoinedReport, StreamId } from '../../chain/index.js'
+import type {
+  ErasureEvidence,
+  ErasureStatement,
+  Height,
+  HeightRange,
+  JoinedReport,
+  StreamId
+} from '../../chain/index.js'
 import type { Erasure, ListErasuresRequest } from '../../protocols/admin/service.js'
 import type { PeerAddresses } from '../../protocols/directory/service.js'
 import type { ClientContext } from '../client-context.js'
@@ -94,6 +101,13 @@ export class ErasureReports {
    */
   async summary (signal: AbortSignal | undefined): Promise<Erasure[]> {
     return await allErasures(async after => await this.#page(after, signal))
+  }
+
+  /** Returns the number of erased records within a range of heights, as one node reports it. @internal */
+  async countWithin (heights: HeightRange, signal: AbortSignal | undefined): Promise<number> {
+    const erased = heights.from < heights.to ? await this.#page(0, signal, { heights }) : []
+
+    return erased.reduce((sum, { records }) => sum + records, 0)
   }
 
   /** Returns true if an erasure was requested while the partition was removed. @internal */
@@ -249,7 +263,7 @@ export class ErasureReports {
   async #page (
     after: Height,
     signal: AbortSignal | undefined,
-    selection: Pick<ListErasuresRequest, 'due' | 'whileRemoved'> = {}
+    selection: Pick<ListErasuresRequest, 'due' | 'heights' | 'whileRemoved'> = {}
   ): Promise<readonly Erasure[]> {
     const { connector, stream } = this.#context
 

@@ -73,6 +73,8 @@ export interface RequestRole extends Partial<RequestLink> {
   readonly searchedAt?: Height | undefined
   /** true if the caller has chosen this partition, and not its whole stream */
   readonly isOfPartition?: boolean
+  /** true if it only names the tombstone of a key whose records another request names */
+  readonly isTombstone?: boolean
 }
 
 interface Submission extends RequestRole {
@@ -225,7 +227,8 @@ export class PartitionErasures extends ErasureReports {
     if (checksKeys) {
       await this.checkKeys(named, signal)
     }
-    const heights = await this.withEarlierRecords(named, signal)
+    const isTombstone = how.isTombstone === true
+    const heights = isTombstone ? named : await this.withEarlierRecords(named, signal)
     const last = heights.at(-1)
     if (last == null && searchedFrom == null) {
       throw new InvalidArgumentError('erase: no records given')
@@ -244,7 +247,8 @@ export class PartitionErasures extends ErasureReports {
           searchedAt,
           isPartial,
           first,
-          isOfPartition
+          isOfPartition,
+          isTombstone
         }
       },
       signal,

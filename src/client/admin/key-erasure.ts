@@ -2,12 +2,12 @@
  * Erases all records of a key or a selector. The individual steps are exported for the command line. Between the steps,
  * the command line asks for confirmation.
  */
-import { InvalidArgumentError, KeyConflictError, StreamLockedError } from '../../base/errors.js'
+import { InvalidArgumentError, KeyConflictError, StreamLockedError, UpgradeNeededError } from '../../base/errors.js'
 import { inParallel } from '../../base/in-parallel.js'
 import { flag, Options } from '../../base/options.js'
 import { hasKey } from '../../chain/index.js'
 import { recordKey } from '../validators.js'
-import { ERASE_TABLE } from './erasures.js'
+import { DELAY_MS, ERASE_TABLE } from './erasures.js'
 import { requestAsOne } from './requests-of-erasure.js'
 import { onlyGiven } from '../../base/undefined-options.js'
 import { ERASURE_HEADER } from '../../chain/records/erasure-tombstone.js'
@@ -17,6 +17,7 @@ import { selectionOf } from '../selection.js'
 import type { Selector } from '../../chain/records/selector.js'
 import type { OptionTable } from '../../base/options.js'
 import type { Height } from '../../chain/index.js'
+import type { Erasure } from '../../protocols/admin/service.js'
 import type { Partition } from '../partition.js'
 import type { Partitions } from '../partitions/partitions.js'
 import type { StreamErasure } from '../partitions/stream-erasures.js'
@@ -36,8 +37,8 @@ const PARTITIONS_AT_ONCE = 8
 export interface EraseKeyOptions extends EraseOptions {
   /**
    * In a stream with a key index, first delete the key by writing a tombstone, so that the table's consumers drop
-   * its value. That needs the permission `append`. The tombstone contains the key, and stays even if the erasure is
-   * canceled @default true
+   * its value. That needs the permission `append`. The tombstone contains the key, so it is erased too, but not within
+   * 24 hours. It stays if the erasure is canceled @default true
    */
   readonly tombstone?: boolean | undefined
 }
@@ -76,13 +77,8 @@ export interface FoundBlocks {
   readonly searchedAt?: Height | undefined
   /** true if the partition has lost records, by a trim, a compaction or a recovery */
   readonly hasUnsearched?: boolean
-}
-
-export interface DeletedKey {
-  /** the height of the tombstone */
-  readonly height: Height
-  /** all records of the key before the tombstone */
-  readonly found: FoundBlocks
+  /** the tombstone that this erasure has written after the blocks */
+  readonly tombstone?: { readonly height: Height, readonly token: string }
 }
 
 /** Does the work of `Stream.eraseKey`. */
@@ -104,7 +100,7 @@ export async function eraseKey (
 
   return await requestAsOne(found, async (one, link) => {
     const deleted = tombstone ? await deleteKey(one, key, signal) : undefined
-    return await requestAll(deleted?.found ?? one, erase, { ...link, isOfPartition: parts.isFixed })
+    return await requestAll(deleted ?? one, erase, { ...link, isOfPartition: parts.isFixed })
   })
 }
 
@@ -187,26 +183,50 @@ export async function checkSelectedKeys (
 }
 
 /**
- * Requests the erasure of these blocks, in as many requests as they need.
+ * Requests the erasure of these blocks, in as many requests as they need. Readers get at least 24 hours to see a
+ * tombstone. With a shorter delay, it therefore has a request of its own, which is made first and returned last.
  *
  * @param role - of these requests as a whole, among those in other partitions
  */
 export async function requestAll (
-  { partition, blocks, searchedFrom, searchedAt }: FoundBlocks,
+  { partition, blocks, tombstone, searchedFrom, searchedAt }: FoundBlocks,
   options: EraseOptions,
   role: RequestRole
 ): Promise<StreamErasure[]> {
-  const requests = [...requestsFor(blocks)]
-  const requested: StreamErasure[] = []
+  const isKeptLonger = tombstone != null && (options.delayMs ?? DELAY_MS) < DELAY_MS
+  const later = isKeptLonger ? [await requestTombstone(partition, tombstone, options, role)] : []
+  const requests = [...requestsFor(tombstone == null || isKeptLonger ? blocks : [...blocks, tombstone])]
+  const requested: Erasure[] = []
   for (const request of requests) {
     const isPartial = role.isPartial === true || request !== requests.at(-1)
-    const first = role.first ?? requested[0]?.height
+    const first = role.first ?? (later[0] ?? requested[0])?.height
     const own = { ...role, searchedFrom, searchedAt, isPartial, first }
-    const erasure = await partition.erasures.requestPart(request, options, own)
-    requested.push({ ...erasure, partition: partition.settings.partition ?? 0 })
+    requested.push(await partition.erasures.requestPart(request, options, own))
   }
 
-  return requested
+  return [...requested, ...later].map(erasure => ({ ...erasure, partition: partition.settings.partition ?? 0 }))
+}
+
+async function requestTombstone (
+  { erasures }: Partition,
+  tombstone: RecordToErase,
+  options: EraseOptions,
+  role: RequestRole
+): Promise<Erasure> {
+  const request = async (isTombstone: boolean): Promise<Erasure> =>
+    await erasures.requestPart(
+      [tombstone],
+      { ...options, delayMs: DELAY_MS },
+      { ...role, isPartial: true, isTombstone }
+    )
+
+  // Until a cluster's level is raised, its reports wait for the tombstone like for any other pending request.
+  return await request(true).catch(async (err: unknown) => {
+    if (!(err instanceof UpgradeNeededError)) {
+      throw err
+    }
+    return await request(false)
+  })
 }
 
 /** Finds the records that match a selector, including all that were acknowledged before the call. */
@@ -269,33 +289,35 @@ export async function checkErasure (
 }
 
 /**
- * Deletes a key from a table by writing a tombstone, because its consumers wouldn't notice an erasure. Returns
- * undefined if the search has found no record, or if the partition has no key index, or is locked.
+ * Deletes a key from a table by writing a tombstone, because its consumers wouldn't notice an erasure. Returns that
+ * tombstone with all records of the key before it, or undefined if the search has found no record, or if the partition
+ * has no key index, or is locked.
  */
 export async function deleteKey (
   { partition, blocks, searchedAt }: FoundBlocks,
   key: Uint8Array,
   signal: AbortSignal | undefined
-): Promise<DeletedKey | undefined> {
+): Promise<FoundBlocks | undefined> {
   const last = blocks.at(-1)
   if (last == null || partition.settings.keyIndex !== true) {
     return undefined
   }
-  let height: Height
+  let written: AppendResult
   try {
-    height = (await writeTombstone(partition, key, { signal })).height
+    written = await writeTombstone(partition, key, { signal })
   } catch (err) {
     if (!(err instanceof StreamLockedError)) {
       throw err
     }
     return undefined
   }
+  const { height, token } = written
   // The tombstone also hides the records that were written since the search, which would then only seem to be erased.
   const since = { from: last.height + 1, until: height, horizon: ANY_HORIZON, signal }
   const all = [...blocks, ...await blocksOfKey(partition, key, since)]
   const found = await partition.context.calls.run(signal, async signal => await withCoverage(partition, all, signal))
 
-  return { height, found: { ...found, searchedAt } }
+  return { ...found, searchedAt, tombstone: { height, token } }
 }
 
 /**

@@ -26,7 +26,7 @@ export async function requestAsOne<Part, Made extends { readonly height: Height 
   if (parts.length === 1) {
     return [...opening]
   }
-  const first = opening[0]!.height
+  const first = firstOf(opening)
   const middle = await inParallel(
     parts.slice(1, -1),
     PARTITIONS_AT_ONCE,
@@ -34,4 +34,9 @@ export async function requestAsOne<Part, Made extends { readonly height: Height 
   )
 
   return [...opening, ...middle.flat(), ...await request(parts.at(-1)!, { isPartial: false, first })]
+}
+
+/** Returns the height of the earliest one of some requests; undefined if there is none. @internal */
+export function firstOf (requests: ReadonlyArray<{ readonly height: Height }>): Height | undefined {
+  return requests.length === 0 ? undefined : Math.min(...requests.map(({ height }) => height))
 }

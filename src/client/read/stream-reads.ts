@@ -9,6 +9,8 @@ import { resolvePlace, resolveTime, timestampOf } from './place.js'
 import { checkOrder } from './read-options.js'
 import { placeOf, Reader } from './reader.js'
 import { lossBefore } from './resumed-read.js'
+import { erasedRanges } from '../../chain/frames/erased-form.js'
+import { without } from '../../chain/heights.js'
 import type { Height, Recovery, Timestamp } from '../../chain/index.js'
 import type { Run } from '../../chain/heights.js'
 import type { From } from '../validators.js'
@@ -444,7 +446,7 @@ export class StreamReads {
     }
     let from = Math.min(until ?? Infinity, end)
     let missing = count
-    for (let back = count, kept = 0; missing > 0 && from > kept; back = missing + CONTROL_BLOCKS) {
+    for (let back = count, kept = 0; missing > 0 && from > kept; back = Math.max(missing + CONTROL_BLOCKS, 2 * back)) {
       const range = rangeBelow(recoveries, from, back)
       from = Math.max(kept, range.from)
       // The heights of the data blocks are collected as ranges, because there may be too many blocks to keep in memory.
@@ -506,10 +508,11 @@ export class StreamReads {
   }
 }
 
-/** Returns the heights of a batch's data blocks as ranges. */
+/** Returns the heights of a batch's data blocks that aren't erased, as ranges. */
 function dataRuns ({ frames, from, to }: VerifiedBatch): Run[] {
   return frames.filter(({ kind }) => kind === BlockKind.data)
-    .map(frame => ({ from: Math.max(frame.height, from), to: Math.min(frame.end, to) })).filter(run =>
-      run.from < run.to
+    .flatMap(frame =>
+      without([{ from: Math.max(frame.height, from), to: Math.min(frame.end, to) }], erasedRanges(frame))
     )
+    .filter(run => run.from < run.to)
 }

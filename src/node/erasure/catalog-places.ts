@@ -60,18 +60,15 @@ export class Requests implements DataPlace {
   }
 
   #pending (stream: StreamId): PlaceEntry[] {
-    return this.#options.catalog.erasuresOf(stream).filter(isPending).map((
-      { height: request, dueAt: until }
-    ): PlaceEntry => (
-      {
+    return this.#options.catalog.erasuresOf(stream).filter(isPending).map(
+      ({ height: request, dueAt: until, isTombstone }): PlaceEntry => ({
         kind: 'request',
         name: `the request ${request}`,
-        state: 'waiting',
-        detail: 'it can be canceled',
+        ...isTombstone === true ? KEPT_TOMBSTONE : { state: 'waiting', detail: 'it can be canceled' },
         request,
         until
-      }
-    ))
+      })
+    )
   }
 
   #interrupted (root: StreamId, targets: ReadonlySet<StreamId>): PlaceEntry[] {
@@ -305,6 +302,11 @@ const FORMER_ARCHIVE: PlaceEntry = {
     'versions and run catenary archive forget'
 }
 
+const ARCHIVE_OF_FORMER: PlaceEntry = {
+  ...FORMER_ARCHIVE,
+  detail: `${FORMER_ARCHIVE.detail}. An archive of 0.4.0 can't be taken over`
+}
+
 /**
  * The data directories of removed nodes, in which nothing is erased, and the places that a restore has forgotten. They
  * concern all streams, because a newer stream may have been filled with the records of one that was lost.
@@ -329,12 +331,14 @@ export class FormerNodes implements DataPlace {
 
       return { kind: 'node', name: `the former node ${name}`, state: 'action', detail }
     })
+    const isMigrated = isFoundedByFormer(catalog.state.genesis)
+    const archive = isMigrated ? ARCHIVE_OF_FORMER : FORMER_ARCHIVE
 
     return [
       ...listed,
-      ...catalog.archive.formerArchives > 0 ? [FORMER_ARCHIVE] : [],
+      ...catalog.archive.formerArchives > 0 ? [archive] : [],
       ...mayHaveUnlisted(part) ? [UNLISTED_PLACES] : [],
-      ...mayHaveUnlisted(part) && isFoundedByFormer(catalog.state.genesis) ? [UNLISTED_BY_FORMER] : []
+      ...mayHaveUnlisted(part) && isMigrated ? [UNLISTED_BY_FORMER] : []
     ]
   }
 }

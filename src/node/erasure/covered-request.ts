@@ -15,11 +15,18 @@ export type CoveredRequest =
     | 'searchedAt'
     | 'copiesSince'
     | 'isOfPartition'
+    | 'isTombstone'
   > &
   {
     /** only for a merged request: true if its erasure lacked its last request when it became due */
     readonly isPartial?: boolean | undefined
   }
+
+/** how a report lists a pending request that only names a tombstone */
+export const KEPT_TOMBSTONE = {
+  state: 'kept',
+  detail: 'its tombstone contains the key, and stays so that readers learn of the deletion'
+} as const
 
 /** Returns the requests whose searches began after a height in the catalog. A person may confirm one much later. */
 export function begunAfter (requests: readonly CoveredRequest[], after: Height): CoveredRequest[] {

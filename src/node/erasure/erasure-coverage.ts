@@ -4,7 +4,7 @@
  */
 import { isPending } from '../../cluster/state/erasures.js'
 import { isMerged } from '../../protocols/admin/merged-erasure.js'
-import { begunAfter, haveSearched } from './covered-request.js'
+import { begunAfter, haveSearched, KEPT_TOMBSTONE } from './covered-request.js'
 import { PersonReferences } from './person-references.js'
 import { copyPathOf, SearchTimes } from './search-times.js'
 import type { PlaceEntry } from '../../actors/maintenance/data-place.js'
@@ -159,9 +159,9 @@ export class ErasureCoverage {
       for (const request of alike.filter(({ height }) => height !== original.height)) {
         this.#addFollowUp(request, original)
         if (isPending(request)) {
-          const waiting = { state: 'waiting', detail: 'its erasure can be canceled', until: request.dueAt } as const
+          const waiting = { state: 'waiting', detail: 'its erasure can be canceled' } as const
           pending.push({
-            entry: { ...entry, ...waiting },
+            entry: { ...entry, ...request.isTombstone === true ? KEPT_TOMBSTONE : waiting, until: request.dueAt },
             erasures: [original],
             since: original.due!,
             isSelective: true

@@ -24,6 +24,16 @@ import type { CoveredEntry } from './erasure-coverage.js'
 /** The beginning of its id tells one hidden stream from another. */
 const HIDDEN_ID_LENGTH = 9
 
+const EMPTY_SEARCH: StatedPlace = {
+  kind: 'request',
+  name: 'the search',
+  state: 'done',
+  detail: NOTHING_FOUND,
+  isOwn: false,
+  since: 0,
+  only: []
+}
+
 export interface ErasureReporterOptions extends CatalogPlacesOptions {
   /** everything that this node destroys itself */
   readonly eraser: DataPlace
@@ -77,7 +87,7 @@ export class ErasureReporter {
       name: this.#titleOf(stream),
       reference,
       asOf,
-      places: limited(places),
+      places: limited([...this.#hasFoundNothing(stream, reference) ? [EMPTY_SEARCH] : [], ...places]),
       groups: this.#groupsOf(stream),
       members: members.cells().map(({ peerId }) => ({ peerId, name: catalog.member(peerId)?.name ?? peerId })),
       erasuresDigest,
@@ -106,6 +116,14 @@ export class ErasureReporter {
     const detail = "it has no reference, so this report doesn't cover it. Ask for the report without a reference"
 
     return [{ kind: 'request', name: `the request ${original.height}`, state: 'action', detail }]
+  }
+
+  /** Returns true if the whole stream has such erasures, and each one is a search without a record. */
+  #hasFoundNothing (stream: StreamId, reference: string | undefined): boolean {
+    const { catalog } = this.#options
+    const all = allPartitionsOf(catalog.allStreams, stream).flatMap(one => reportedErasures(catalog, one, reference))
+
+    return all.length > 0 && all.every(({ blocks, searchedFrom }) => blocks === 0 && searchedFrom !== NOTHING_SEARCHED)
   }
 
   #otherErasedPartitions (stream: StreamId, reference: string | undefined): number {

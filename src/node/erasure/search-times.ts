@@ -128,7 +128,9 @@ function delaysOf (requests: readonly CoveredRequest[], isInCycle: boolean): Del
   const searchedAt = new Map<string, Height>()
   const lostBelow = new Map<string, Height>()
   const ofCopies: Array<{ since: Height, due: Height }> = []
-  for (const request of requests.toSorted((a, b) => a.height - b.height)) {
+  // A tombstone has none of the person's values, so no search has to wait for its erasure.
+  const ofValues = requests.filter(({ isTombstone }) => isTombstone !== true)
+  for (const request of ofValues.sort((a, b) => a.height - b.height)) {
     const { height, blocks, copiesSince, searchedFrom, due = Infinity } = request
     const reference = referenceOf(request)
     if (copiesSince != null) {

@@ -35,14 +35,12 @@ export async function lagOf (
   let at = from
   let oldest: number | undefined
   const count = (frame: Frame): void => {
-    let height = frame.height
-    for (const data of frame.data()) {
-      if (height >= from && state.isLeft(height)) {
+    for (const cursor = frame.cursor(); cursor.next();) {
+      if (cursor.height >= from && !cursor.isErased && state.isLeft(cursor.height)) {
         oldest ??= frame.timestamp
         blocks++
-        bytes += data.length
+        bytes += cursor.dataBytes
       }
-      height++
     }
   }
   try {
@@ -75,7 +73,7 @@ export async function lagOf (
     at = await source.skipTrimmedSeals(from, signal)
   }
 
-  const more = await source.countBetween(at, end, { signal })
+  const more = await source.countLagBetween(at, end, { signal })
   const age = oldest == null ? {} : { oldestMs: Math.max(0, Math.round((clock.nowMicros() - oldest) / 1000)) }
 
   return {

@@ -367,7 +367,7 @@ async function lagBehind (
   const recordsEnd = last == null ? await source.heightOf('start', { signal }) : last + 1
   const from = upTo < recordsEnd ? await source.skipTrimmedSeals(upTo, signal) : upTo
 
-  return { end, lag: await source.countBetween(from, recordsEnd, { signal }) }
+  return { end, lag: await source.countLagBetween(from, recordsEnd, { signal }) }
 }
 
 /** Ignores the error for a source that can't be read, such as one in another cluster. Its lag is then unknown. */

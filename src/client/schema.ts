@@ -1,6 +1,7 @@
 /** Typed streams: the values of their records are JSON, which the program's own validator checks in both directions. */
 import { InvalidArgumentError, SchemaError } from '../base/errors.js'
 import { callback, custom, oneOf } from '../base/options.js'
+import { describeThrown } from '../base/describe-thrown.js'
 import type { Height } from '../chain/index.js'
 import type { RecordInput, RecordData } from './write/record-input.js'
 
@@ -126,7 +127,7 @@ export function resultOfSchema (schema: Schema, value: unknown): SchemaResult<un
       zod.parse?.(value)
     }
   } catch (err) {
-    const message = err instanceof Error ? err.message : String(err)
+    const message = describeThrown(err)
     if (!ZOD_IS_ASYNCHRONOUS.test(message)) {
       return { issues: [{ message }] }
     }

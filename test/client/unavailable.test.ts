@@ -83,7 +83,7 @@ describe('an unavailable cluster', () => {
     all.cluster.nodes.forEach(node => {
       node.kill()
     })
-    const creating = await rejection(all.stream.group('billing').create())
+    const creating = await rejection(all.stream.group('billing', { from: 'end' }).create())
     expect(creating).to.be.instanceOf(ClusterUnavailableError)
     expect(creating.message).to.match(/^No node could make group billing: /)
     isRefused(creating, all.cluster.nodes)

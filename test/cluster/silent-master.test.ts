@@ -59,7 +59,7 @@ describe('a call whose master has lost its power', () => {
   })
 
   it('pauses a group at the new coordinator', async () => {
-    const group = orders.group('billing')
+    const group = orders.group('billing', { from: 'end' })
     await group.create()
     await group.resume()
     const ms = await withoutMasterOf(/billing/, async () => await group.pause())

@@ -72,7 +72,7 @@ describe('the commands, for a stream with partitions', () => {
     expect(stdout).to.equal('mine\n')
     expect(stderr).to.match(/^skipped: The record at height 0 of audit\/1 .* no signature\n$/)
     expect(await linesOf('read audit --format %v,%a')).to.deep.equal(['anyone,', `mine,${peerId}`])
-    expect(await linesOf('verify-proof signed.json --input signed.txt')).to.include(`author    ${peerId}`)
+    expect(await linesOf('verify-proof signed.json --any-stream --input signed.txt')).to.include(`author    ${peerId}`)
     expect(await catenary(`consume audit --group g --from start --limit 1 --author ${peerId}`)).to.equal('mine\n')
     expect(await run(`fetch ${unsigned} --author ${peerId}`)).to.include({ code: 1, stdout: '' })
 
@@ -179,7 +179,7 @@ describe('the commands, for a stream with partitions', () => {
 
   it('ask for a partition, or for the whole stream', async () => {
     const [token] = await fill('carts')
-    await catenary('group create carts billing')
+    await catenary('group create carts billing --from end')
     const forOne = [
       'read carts --from 1',
       `read carts --from ${token}`,

@@ -178,7 +178,7 @@ describe('transactions', () => {
       const [source, target] = [await create('batched', { partitions: 4 }), await create('results')]
       await Promise.all(Array.from({ length: 200 }, async (_, n) => await source.append({ key: `k${n}`, value: 'v' })))
       await source.lock()
-      await source.group('idle').create()
+      await source.group('idle', { from: 'end' }).create()
       const errors: unknown[] = []
       await source.group('worker', { from: 'start' }).consumeBatch(
         async batch =>

@@ -188,9 +188,9 @@ function withoutName (message: string, name: string): string {
 }
 
 function describeError (err: unknown): { name: string, code?: string, retryable: boolean, message: string } {
-  const error = err instanceof Error ? err : new Error(String(err))
+  const error = err instanceof Error ? err : new Error(describeThrown(err))
   const name = error.name === 'Error' ? 'Failed' : error.name.replace(/Error$/, '')
-  const message = error.message.replaceAll(/\s*\n\s*/g, ' ')
+  const message = describeThrown(error).replaceAll(/\s*\n\s*/g, ' ')
 
   return error instanceof CatenaryError
     ? { name, code: error.code, retryable: error.retryable, message }

@@ -1,3 +1,5 @@
+import { describeThrown } from '../../base/describe-thrown.js'
+
 /** A command failed after part of its work was done. States what was done, and how to continue. */
 export class UnfinishedError extends Error {
   override readonly name = 'UnfinishedError'
@@ -7,7 +9,7 @@ export class UnfinishedError extends Error {
   readonly facts: object
 
   constructor (cause: unknown, lines: readonly string[], facts: object) {
-    super(cause instanceof Error ? cause.message : String(cause), { cause })
+    super(describeThrown(cause), { cause })
     this.lines = lines
     this.facts = facts
   }

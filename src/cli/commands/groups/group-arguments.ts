@@ -9,7 +9,7 @@ interface NewGroup {
   readonly order: 'any' | 'key' | 'strict' | undefined
   readonly maxDeliveries: number | undefined
   readonly sessionTimeout: number | undefined
-  readonly from: From
+  readonly from: From | undefined
 }
 
 export const maxDeliveriesOption = (min: number, about: string): ReturnType<typeof numberOption> =>
@@ -34,10 +34,7 @@ export const withGroupOptions = <T>(cli: Syntax<T>): Syntax<T & NewGroup> =>
     })
     .option('max-deliveries', maxDeliveriesOption(1, ' [default: no limit]'))
     .option('session-timeout', sessionTimeoutOption(' [default: 30s]'))
-    .option('from', {
-      ...positionOption('where a new group starts'),
-      default: 'end' as const
-    })
+    .option('from', positionOption('where a new group starts; needed if the stream already has records'))
 
 export function groupOptionsOf ({ order, maxDeliveries, sessionTimeout, from }: NewGroup): GroupOptions {
   return {

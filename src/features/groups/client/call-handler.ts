@@ -3,6 +3,7 @@ import { warn } from '../../../base/warn.js'
 import { LeaseLostError } from '../../../base/errors.js'
 import { isIn } from '../../../chain/heights.js'
 import { toldReason } from './delivery.js'
+import { describeThrown } from '../../../base/describe-thrown.js'
 import type { Delivery, Holder } from './delivery.js'
 import type { ConsumeOptions } from './group-options.js'
 import type { Supply } from './group-membership.js'
@@ -152,14 +153,12 @@ export function warnOnce (group: string): NonNullable<ConsumeOptions['onError']>
       : `a handler of group ${group} failed, and its records are handed out again`
     if (!reported.has(what)) {
       reported.add(what)
-      warn(
-        `${what}: ${isLate ? err.message : (err as Error | undefined)?.stack ?? String(err)}`,
-        'CATENARY_HANDLER_FAILED'
-      )
+      const stack = !isLate && err instanceof Error && err.message !== '' ? err.stack : undefined
+      warn(`${what}: ${stack ?? describeThrown(err)}`, 'CATENARY_HANDLER_FAILED')
     }
   }
 }
 
 function reasonOf (err: unknown): string | undefined {
-  return toldReason(String((err as Error | undefined)?.message ?? err))
+  return toldReason(describeThrown(err))
 }

@@ -8,6 +8,7 @@ import { MemberPool } from './member-pool.js'
 import { formatHeights, isHeights, position } from '../../../client/partitions/position.js'
 import { PartitionGroup } from './partition-group.js'
 import { onlyGiven } from '../../../base/undefined-options.js'
+import { checkStartIsClear } from './check-start.js'
 import type { Height } from '../../../chain/index.js'
 import type { DeadLetter, GroupMember, GroupReport } from '../protocol/service.js'
 import type { MemberPlan, Membership, Supply } from './group-membership.js'
@@ -39,7 +40,7 @@ class PoolMembership implements Membership {
   readonly name: string
   readonly #partitions: Partitions
   readonly #options: ReturnType<typeof GROUP_OPTIONS.of>
-  readonly #from: Place
+  readonly #from: Place | undefined
   readonly #memberships: GroupMembership[] = []
   /** the height at which a new group begins in each partition, once these have been looked up */
   #starts: Height[] | undefined
@@ -48,16 +49,19 @@ class PoolMembership implements Membership {
   constructor (partitions: Partitions, name: string, options: GroupOptions | undefined) {
     this.name = groupName.check(name, 'group: name')
     this.#partitions = partitions
-    this.#from = position.or('end').check(options?.from, 'group: from')
-    partitions.checkPlace(this.#from)
-    const from = this.#from === 'end' ? 'end' : 'start'
-    this.#options = GROUP_OPTIONS.of(options?.from === undefined ? options : { ...options, from })
+    this.#from = position.check(options?.from, 'group: from')
+    partitions.checkPlace(this.#from ?? 'start')
+    const checked = GROUP_OPTIONS.of(options?.from === undefined ? options : { ...options, from: 'start' })
+    this.#options = { ...checked, from: this.#from === 'end' ? 'end' : 'start' }
   }
 
   /** Creates the group in all partitions, unless it exists. */
   async create (limits: CallLimits & { readonly signal: AbortSignal }): Promise<GroupReport> {
     const partitions = this.#partitions
-    if (this.#from !== 'start' && this.#from !== 'end' && this.#starts == null) {
+    if (this.#from == null) {
+      const all = Array.from({ length: partitions.count }, (_, partition) => partitions.at(partition))
+      await checkStartIsClear(all, this.name, limits)
+    } else if (this.#from !== 'start' && this.#from !== 'end' && this.#starts == null) {
       await partitions.refresh(limits.signal)
       // The position may be trimmed by now, because a program passes it at each start, also to an existing group.
       const starts = await partitions.heightsOf(this.#from, { allowTrimmed: true, signal: limits.signal })

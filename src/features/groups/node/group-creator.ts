@@ -211,6 +211,10 @@ export class GroupCreator {
         `Group ${name} can't be created: names that begin with '${SHARE_PREFIX}' belong to Kafka's share groups. Use another name`
       )
     }
+    const unsafe = this.#isForGateway(name, peer) ? undefined : whyUnsafeName(name)
+    if (unsafe != null) {
+      throw new InvalidArgumentError(`Group ${name} can't be created: ${unsafe}`)
+    }
     if (order === 'key' && settings.content !== 'records') {
       throw new InvalidArgumentError(`order key requires a stream of records, and ${whole} is a stream of bytes`)
     }

@@ -160,6 +160,10 @@ async function contentsOf (client: Client, installation: Installation) {
 }
 
 async function migrate (): Promise<void> {
+  await rejects(
+    current.offline('backup', 'backup', '--peer', 'old/cluster.json', '--key', keyFile),
+    /These nodes run Catenary 0\.4\.0/
+  )
   await old.run('backup', 'backup')
   show(await current.offline('backup', 'verify', 'backup'))
   await old.stop()

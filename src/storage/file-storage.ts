@@ -153,11 +153,11 @@ async function checkFormat (folder: string): Promise<void> {
     throw new StorageError(
       [
         `${folder} was written by Catenary 0.4.0, whose data is migrated through a backup. Nothing was changed.`,
-        'Start the nodes with 0.4.0, and make a last backup with that version:',
-        '  catenary backup BACKUP',
-        'Then stop them, and create new nodes with this version. This command prints the remaining steps:',
-        '  catenary cluster init NEW-DIRECTORY --restore BACKUP --key operator.key'
-      ].join('\n')
+        'Start the nodes with 0.4.0, stop all writers, and make a last backup with that version: catenary backup BACKUP.',
+        'Then stop the nodes, and create new ones with',
+        'this version: catenary cluster init NEW-DIRECTORY --restore BACKUP --key operator.key.',
+        'First read "Migrate from 0.4.0" in docs/operations/upgrades.md'
+      ].join(' ')
     )
   }
   if (format !== FORMAT) {

@@ -243,6 +243,23 @@ describe('a restore of a whole cluster', () => {
     expect(await blocksOf(await client.openStream('removed'))).to.deep.equal(kept)
   })
 
+  it("doesn't pretend to bring back a stream that was removed before the first run", async () => {
+    const removed = await client.createStream('removed', { content: 'bytes', ...SETTINGS })
+    await write(removed, 1)
+    await removed.remove()
+    await backup(client, folder)
+    await lose(1)
+    await runCommand(cluster, ['stream', 'undelete', 'removed'], {
+      connect: async () =>
+        await cluster.connect(undefined, { keyFile: join(home, OPERATOR_KEY_FILE), deadlineMs: 3_000 })
+    })
+
+    const { skipped } = await restore(client, folder, { streams: ['removed'] })
+    expect(skipped.map(({ reason }) => reason).join()).to.contain('no run has its records')
+    await restore(client, folder, { streams: ['removed'], acceptLoss: true })
+    expect(await blocksOf(await client.openStream('removed'))).to.deep.equal([])
+  })
+
   it('takes older cuts but the newest erasures, and uses no height again after a second disaster', async () => {
     const orders = await client.createStream('orders', { content: 'bytes', ...SETTINGS })
     await write(orders, 3)

@@ -21,9 +21,9 @@ import type { ClusterInitArguments, RestoreArguments } from '../options/layout.j
 import type { Output, Terminal } from '../output/terminal.js'
 
 const MIGRATED =
-  'The backup is of 0.4.0, and is only read. After the restore, back up to an empty location. Then delete this backup, and confirm that with catenary backup forget.'
+  'The backup is of 0.4.0, and is only read. Start the nodes with the old password secret, if there was one. After the restore, they erase the copies that pipelines have made of erased records, even where 0.4.0 has kept them. Back up to an empty location afterwards. Then delete this backup, and confirm that with catenary backup forget.'
 const ARCHIVE_NOT_MIGRATED =
-  "The cluster had an archive, which the new nodes can't continue. They get its segments from the backup. Give them an empty location as --archive. After the restore, delete the old archive, and run catenary archive forget."
+  "The cluster had an archive, which the new nodes can't continue. They get its segments from the backup. Give them an empty location as --archive. After the restore, run catenary archive enable, delete the old archive, and run catenary archive forget."
 
 export const command = defineCommand('cluster', 'create a cluster, admit nodes to it, and raise its level', {
   commands: [
@@ -279,7 +279,7 @@ async function restored (
       signal
     }
   )
-  const trust = (cluster.trustKeys ?? []).map(peerId => ` --trust-key ${peerId}`).join('')
+  const trust = (cluster.trustKeys ?? []).flatMap(peerId => ['--trust-key', peerId])
   const clusterFile = resolve(folder, CLUSTER_FILE)
   const restore = shell`catenary restore ${backup} --peer ${clusterFile} --key ${key?.file ?? keyFile} ${trust}`
 
@@ -319,7 +319,7 @@ async function restored (
           `The cluster had an archive. ${
             key == null ? 'Unless this is a drill, pass' : 'Pass'
           } its URL as --archive to the nodes and to that command${
-            trust === '' ? '' : ' with --take-over'
+            trust.length === 0 ? '' : ' with --take-over'
           }, so that the archived segments stay there.`
         ]
         : []

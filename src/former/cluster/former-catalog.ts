@@ -12,7 +12,7 @@ import type { FormerCommand } from '../chain/former-commands.js'
 import type { FormerStreamRecovered, FormerStreamReturned } from '../chain/former.pb.js'
 
 /** the level at which 0.4.0 created clusters. No other version does */
-const FORMER_LEVEL = 3
+export const FORMER_LEVEL = 3
 
 /** Returns true if 0.4.0 has created a cluster. */
 export function isFoundedByFormer ({ founding }: Genesis): boolean {

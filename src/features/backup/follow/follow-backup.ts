@@ -20,6 +20,7 @@ import { lockFolder } from '../folder/folder-lock.js'
 import { isComplete } from '../folder/manifest.js'
 import { PauseBudget } from './pause-budget.js'
 import { Standby } from './standby.js'
+import { refuseFormerNodes } from '../../../former/backup/refuse-former-nodes.js'
 import type { ObjectStore } from '../../archive/store/object-store.js'
 import type { OptionTable } from '../../../base/options.js'
 import type { CoreClient } from '../../../client/core-client.js'
@@ -185,6 +186,7 @@ class StandbyLoop {
       onStatus?.({ moment: this.#moment })
     }
     const cluster = await clusterWithRights(client, BACKUP_RIGHTS, 'back up', signal)
+    await refuseFormerNodes(client, cluster, signal)
     const claimed = await BackupFolder.claim(store, cluster, client.trustKeys)
     this.#lock ??= await lockFolder(store)
     const folder = claimed.under(this.#lock)

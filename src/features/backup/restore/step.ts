@@ -56,6 +56,9 @@ export async function stepOf (restoring: Restoring, target: Target): Promise<Ste
   const runEnd = Math.max(found?.backedUp.end ?? 0, lastSegment?.descriptor.baseHeight ?? 0)
   if (task !== 'repair') {
     checkEndsWithRun(plan, runEnd)
+    if (found == null && plan.cut.height === 0 && acceptLoss !== true) {
+      checkIsNewerThanRun(restoring, target)
+    }
   } else if (acceptLoss !== true) {
     checkKeepsRecovered(plan)
     if (archive == null) {
@@ -157,6 +160,22 @@ async function openInBackup ({ name, stream, runs }: Target, { manifest, backedU
   }
 }
 
+/**
+ * A stream that no run has continues empty. That loses nothing if it was created after its run had begun.
+ *
+ * @throws {InvalidArgumentError} if the run has left it out, because it was removed at that time
+ */
+function checkIsNewerThanRun ({ state }: Restoring, { name, stream, partOf: whole, runs }: Target): void {
+  const { run, begunAt, catalog, missing = [] } = runs.chosen
+  const createdAt = partOf(state, streams).byId.get(stream)?.height ?? Infinity
+  const isListed = runs.chosen.streams.some(other => other.name === whole) || missing.includes(whole)
+  if (createdAt < (begunAt ?? catalog.end) && !isListed && kindOf(name).backup !== 'omit') {
+    throw new InvalidArgumentError(
+      `no run has its records, because it was removed when run ${run} was made. If the old nodes still exist, undelete it there, and back up again. To continue it without its records, pass --accept-loss`
+    )
+  }
+}
+
 /** @throws {StreamUnavailableError} if nodes have more of a waiting stream than its run */
 function checkEndsWithRun ({ name, needs, cut }: RecoveryPlan, runEnd: Height): void {
   if ((needs === 'signing' || cut.isLocked) && cut.height > runEnd) {
@@ -206,7 +225,7 @@ async function lacksSegments (restoring: Restoring, plan: RecoveryPlan): Promise
 function reportKeptRetention ({ options, damage }: Restoring, { name, partOf }: Target, { retention }: Settings): void {
   if (options.retention === false && retention != null && kindOf(name).backup === 'copy') {
     damage.add(
-      `${partOf} keeps its retention, because an earlier attempt has restored it without --no-retention. Keep the backup, which has the records that are trimmed meanwhile, and run: catenary stream alter ${partOf} --retention all`
+      `${partOf} keeps its retention, because an earlier attempt has restored it without --no-retention. Keep the backup, which has the records that are trimmed meanwhile, and run: ${shell`catenary stream alter ${partOf} --retention all`}`
     )
   }
 }

@@ -81,6 +81,26 @@ describe('after an erasure', () => {
     expect([code, stdout.split('\n')[0]]).to.deep.equal([0, NOTHING_FOUND])
   })
 
+  it("that was canceled, even in part, the report isn't done", async () => {
+    const orders = await client.createStream('orders', { partitions: 2 })
+    const wait = async (): ReturnType<typeof runCommand> =>
+      await runCommand(cluster, 'stream erasures orders --reference T-1 --wait'.split(' '))
+    await Promise.all([0, 1].map(async partition => await orders.append({ key: ADA, value: 'a book' }, { partition })))
+    for (const { height } of await orders.eraseKey(ADA, { reference: 'T-1' })) {
+      await orders.erasures.cancel(height)
+    }
+    expect(await wait()).to.include({ code: 1 }).and.have.property('stderr').that.contains('were canceled')
+
+    const [canceled] = await orders.eraseKey(ADA, { reference: 'T-1', delayMs: 10_000 })
+    await orders.erasures.cancel(canceled!.height)
+    await cluster.sleep(20_000)
+    expect(await wait()).to.include({ code: 1 }).and.have.property('stdout')
+      .that.contains(`the request ${canceled!.height}: it was canceled`)
+
+    await orders.eraseKey(ADA, { reference: 'T-1', delayMs: 0 })
+    expect(await wait()).to.include({ code: 0 })
+  })
+
   it('a new group only needs a start if a record is left', async () => {
     const orders = await client.createStream('orders', { partitions: 2 })
     await orders.append({ key: ADA, value: 'a book' }, { partition: 1 })

@@ -141,7 +141,7 @@ export const eraseCommand = defineCommand<EraseArguments>(
         const erasures = stream == null
           ? await eraseRemoved(partitions, plan, context)
           : await eraseBlocks(stream, plan, context)
-        await output.summary({ erasures }, erasures.map(erasure => nextStepOf(erasure, name)))
+        await output.summary({ erasures }, erasures.map(erasure => nextStepOf(erasure, given.now, name)))
       }
     }
   }
@@ -221,7 +221,7 @@ async function requestInEach (
     }
   }
   if (refused.length > 0) {
-    await output.summary({ erasures: requested }, requested.map(erasure => nextStepOf(erasure)))
+    await output.summary({ erasures: requested }, requested.map(erasure => nextStepOf(erasure, options.delayMs === 0)))
     throw new Error(`the erasure is incomplete. ${refused.join('. ')}`)
   }
 
@@ -297,9 +297,15 @@ async function writeTombstones (
   return toErase
 }
 
-/** @param awaited - the stream whose report covers all requests of the erasure */
-function nextStepOf ({ height, name, due, dueAt }: NamedErasure, awaited = name): string {
+/**
+ * @param isNow - true if only the request for a tombstone has a delay
+ * @param awaited - the stream whose report covers all requests of the erasure
+ */
+function nextStepOf ({ height, name, due, dueAt }: NamedErasure, isNow: boolean, awaited = name): string {
   const time = formatTime(dueAt)
+  if (isNow && due == null) {
+    return `erasure ${height}: the key's tombstone is destroyed at ${time}`
+  }
 
   return due == null
     ? `erasure ${height}: the data is destroyed at ${time}. To cancel it: ${shell`catenary stream erase ${name} --cancel ${height}`}`

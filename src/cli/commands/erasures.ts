@@ -74,6 +74,9 @@ export const erasuresCommand = defineCommand(
         all.length === 1 ? jsonOf(all[0]!) : { ...reportJson(report), partitions: all.map(jsonOf) },
         (report != null && hasFoundNothing(report) ? parts.reverse() : parts).flat().join('\n')
       )
+      if (report == null && (wait || statement != null) && all.some(({ erasures }) => erasures.length > 0)) {
+        throw new Error('nothing is erased, because these erasures were canceled')
+      }
       if (statement != null) {
         if (report == null) {
           throw new Error(`no statement was written, because ${name} has no erasure`)

@@ -10,9 +10,8 @@ import { AwaitedStreams, Backups, FormerNodes, Requests, Targets } from './catal
 import { ErasureCoverage, reportedErasures } from './erasure-coverage.js'
 import { MergedRequests } from './merged-requests.js'
 import { dueErasureAt } from '../services/erasures.js'
-import { NOTHING_FOUND } from '../../chain/proofs/erasure-report.js'
-import { NOTHING_SEARCHED } from '../../protocols/admin/nothing-searched.js'
 import { shell } from '../../base/shell.js'
+import { placesAboutRequests } from './request-places.js'
 import type { Erasure } from '../../cluster/state/erasures.js'
 import type { Access } from '../../access/access.js'
 import type { DataPlace, PlaceEntry } from '../../actors/maintenance/data-place.js'
@@ -23,16 +22,6 @@ import type { CoveredEntry } from './erasure-coverage.js'
 
 /** The beginning of its id tells one hidden stream from another. */
 const HIDDEN_ID_LENGTH = 9
-
-const EMPTY_SEARCH: StatedPlace = {
-  kind: 'request',
-  name: 'the search',
-  state: 'done',
-  detail: NOTHING_FOUND,
-  isOwn: false,
-  since: 0,
-  only: []
-}
 
 export interface ErasureReporterOptions extends CatalogPlacesOptions {
   /** everything that this node destroys itself */
@@ -87,7 +76,7 @@ export class ErasureReporter {
       name: this.#titleOf(stream),
       reference,
       asOf,
-      places: limited([...this.#hasFoundNothing(stream, reference) ? [EMPTY_SEARCH] : [], ...places]),
+      places: limited([...this.#aboutRequests(stream, reference), ...places]),
       groups: this.#groupsOf(stream),
       members: members.cells().map(({ peerId }) => ({ peerId, name: catalog.member(peerId)?.name ?? peerId })),
       erasuresDigest,
@@ -118,12 +107,12 @@ export class ErasureReporter {
     return [{ kind: 'request', name: `the request ${original.height}`, state: 'action', detail }]
   }
 
-  /** Returns true if the whole stream has such erasures, and each one is a search without a record. */
-  #hasFoundNothing (stream: StreamId, reference: string | undefined): boolean {
+  /** Returns what a reader has to know about the requests in all partitions of the stream. */
+  #aboutRequests (stream: StreamId, reference: string | undefined): StatedPlace[] {
     const { catalog } = this.#options
-    const all = allPartitionsOf(catalog.allStreams, stream).flatMap(one => reportedErasures(catalog, one, reference))
+    const all = allPartitionsOf(catalog.allStreams, stream).flatMap(one => catalog.erasuresOf(one))
 
-    return all.length > 0 && all.every(({ blocks, searchedFrom }) => blocks === 0 && searchedFrom !== NOTHING_SEARCHED)
+    return placesAboutRequests(reference == null ? all : all.filter(one => one.reference === reference), reference)
   }
 
   #otherErasedPartitions (stream: StreamId, reference: string | undefined): number {

@@ -134,6 +134,16 @@ describe('a backup whose files may not last', () => {
     expect(await errorsOf((await standby.finish()).run)).to.equal(0)
   })
 
+  it("is repaired by a standby's last run, on which a switch depends", async () => {
+    const standby = new RunningStandby(client, BACKUP)
+    await standby.next()
+    const damaged = damage(keyOf('.segment'))
+    store.objects.delete(keyOf('.frames', (await verifyBackup(BACKUP)).cluster))
+    const { run, repaired } = await standby.finish()
+
+    expect([repaired, await errorsOf(run)]).to.deep.equal([[pathOf(damaged)], 0])
+  })
+
   it("isn't restored while another host renews its lock, even if that lock looks old by this host's clock", async () => {
     const data = Buffer.from(JSON.stringify({ host: 'west', pid: 7, isHeld: true }))
     const renew = (): unknown =>

@@ -99,7 +99,7 @@ export class BackupFolder {
     return new InvalidBackupError(
       `${
         this.pathOf(key)
-      } is damaged: ${reason}. If the cluster still exists, move the file elsewhere and run catenary backup, which copies it again. Otherwise restore an earlier run, or leave out the stream`
+      } is damaged: ${reason}. If the cluster still has its records, delete the file and run catenary backup, which copies them again. Otherwise replace it from another backup, restore an earlier run, or leave out the stream`
     )
   }
 

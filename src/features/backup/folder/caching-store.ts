@@ -50,6 +50,14 @@ export class CachingStore implements ObjectStore {
     this.#listings.delete(prefix)
   }
 
+  /** Returns the streams that have lost a file since they were listed, which only another program can have deleted. */
+  async streamsWithLostFiles (options?: StoreOptions): Promise<Set<StreamId>> {
+    const listed = new Set(await Array.fromAsync(this.#store.list('streams/', options), ({ key }) => key))
+    const outdated = [...this.#listings].filter(([, files]) => !listed.isSupersetOf(files))
+
+    return new Set(outdated.map(([prefix]) => prefix.split('/')[1]!))
+  }
+
   /** Drops all cached contents, which may include data that has been erased since. */
   forgetContents (): void {
     this.#contents.clear()

@@ -144,6 +144,8 @@ class StandbyLoop {
   async finish (): Promise<StandbyRun> {
     const { signal = new AbortController().signal } = this.#options
     signal.throwIfAborted()
+    this.#standby ??= await this.#open(signal)
+    await this.#standby.prepareLastRun(signal)
     let last = await this.#run(signal)
     if (incompleteIn(last).length > 0) {
       last = await this.#run(signal)

@@ -33,6 +33,7 @@ import { CHECKPOINT_EVERY_MS, HeldElsewhere, OtherSourceError, PipelineLock } fr
 import { TargetLane, UNWRITTEN } from './target-lane.js'
 import { onlyGiven } from '../../../base/undefined-options.js'
 import { shell } from '../../../base/shell.js'
+import { describeThrown } from '../../../base/describe-thrown.js'
 import type { Clock } from '../../../base/clock.js'
 import type { Height, HeightRange } from '../../../chain/index.js'
 import type { Partition } from '../../../client/partition.js'
@@ -452,7 +453,7 @@ class Run {
       return lane
     }, { firstMs: 100, maxMs: 5_000, clock: this.#clock, signal, isFinal: () => !isMapping || tries >= MAP_TRIES })
       .catch((cause: unknown) => {
-        const reason = String((cause as Error | undefined)?.message ?? cause)
+        const reason = describeThrown(cause)
         throw isMapping && !signal.aborted ? new PipelineStoppedError(name, block.token, reason, { cause }) : cause
       })
     await lane?.writer.drained(windowBytes)

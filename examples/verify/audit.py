@@ -15,10 +15,9 @@ import sys
 from base64 import b64encode
 from datetime import datetime, timedelta, timezone
 
-from verify import InvalidProof, _check, _id, _id_text, _input, verify_blocks
+from verify import FILE_LENGTH_MAX, InvalidProof, _check, _id, _id_text, _input, verify_blocks
 
 EPOCH = datetime(1970, 1, 1, tzinfo=timezone.utc)
-PROOF_BYTES_MAX = 64 * 1024 * 1024
 ID = "b[a-z2-7]{52}"
 NOT_CHECKED = "not checked: whether later records or other partitions exist, and whether every event was recorded"
 
@@ -122,10 +121,10 @@ def as_text(data):
 def proofs_in(file):
     """Splits a text file after each line that is only a closing brace."""
     lines, length = [], 0
-    while line := file.readline(PROOF_BYTES_MAX):
+    while line := file.readline(FILE_LENGTH_MAX):
         lines.append(line)
         length += len(line)
-        _check(length <= PROOF_BYTES_MAX, "one of its proofs has no end")
+        _check(length <= FILE_LENGTH_MAX, "one of its proofs has no end")
         if line in ("}", "}\n", "}\r\n"):
             yield "".join(lines)
             lines, length = [], 0

@@ -12,7 +12,7 @@ from base64 import b64decode
 from datetime import datetime, timedelta, timezone
 from functools import reduce
 
-from verify import SETTINGS, InvalidProof, _Chain, _check, _check_stream, _has_majority, _has_signed
+from verify import FILE_LENGTH_MAX, SETTINGS, InvalidProof, _Chain, _check, _check_stream, _has_majority, _has_signed
 from verify import _id, _id_text, _input, _Message, _recovery_ids, _sha
 
 EPOCH = datetime(1970, 1, 1, tzinfo=timezone.utc)
@@ -233,7 +233,7 @@ if __name__ == "__main__":
     if len(sys.argv) < 2:
         sys.exit(__doc__)
     try:
-        result, report = verify(_input().read(), sys.argv[1], sys.argv[2:])
+        result, report = verify(_input().read(FILE_LENGTH_MAX), sys.argv[1], sys.argv[2:])
     except InvalidProof as error:
         sys.exit(f"The file is invalid: {error}")
     print(*report, sep="\n")

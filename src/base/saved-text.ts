@@ -1,12 +1,17 @@
 /** Reads text as people save it: in UTF-8, or in UTF-16 after a byte order mark. */
 import { getBOMEncoding } from '@exodus/bytes/encoding-browser.js'
 import { concat } from 'uint8arrays/concat'
+import { InvalidArgumentError } from './errors.js'
 
 const UTF8_MARK_BYTES = 3
 /** No byte order mark begins with a lower byte, so a short line needn't wait for further input. */
 const MARK_START_MIN = 0xef
 
-/** Returns a file in UTF-8 without a byte order mark. A file without a mark is returned unchanged. */
+/**
+ * Returns a file in UTF-8 without a byte order mark. A file without a mark is returned unchanged.
+ *
+ * @throws {InvalidArgumentError} for invalid UTF-16
+ */
 export function toUtf8 (file: Uint8Array): Uint8Array {
   return converterFor(file)(file, true)
 }
@@ -44,10 +49,19 @@ function converterFor (start: Uint8Array): Converter {
       return rest
     }
   }
-  const decoder = new TextDecoder(encoding)
+  const decoder = new TextDecoder(encoding, { fatal: true })
   const encoder = new TextEncoder()
 
-  return (chunk, isLast) => encoder.encode(decoder.decode(chunk, { stream: !isLast }))
+  return (chunk, isLast) => {
+    try {
+      return encoder.encode(decoder.decode(chunk, { stream: !isLast }))
+    } catch (err) {
+      throw new InvalidArgumentError(
+        'The text has the byte order mark of UTF-16, but is cut off or invalid. Save it again, as UTF-8',
+        { cause: err }
+      )
+    }
+  }
 }
 
 function unlessEmpty (bytes: Uint8Array): Uint8Array[] {

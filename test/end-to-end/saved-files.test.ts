@@ -1,16 +1,20 @@
 /** Each kind of file that a command reads gives the same result, however it was saved. A wrong file costs little. */
+import { execFile } from 'node:child_process'
 import { mkdtemp, open, readFile, rm, stat, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { promisify } from 'node:util'
 import { expect } from 'chai'
 import { JoinSecret } from '../../src/bootstrap/join-secret.js'
 import { RECORD_LIST_LINES_MAX } from '../../src/cli/input/record-list.js'
 import { readSecret } from '../../src/features/logins/password-vault.js'
 import { CLUSTER_FILE, readClusterFile } from '../../src/node/start/cluster-file.js'
+import { freePorts } from '../../src/node/start/free-ports.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
 import { runCommand } from '../cluster/run-command.js'
 import { SAVED_FORMS } from '../cluster/saved-forms.js'
 
+const CATENARY = join(import.meta.dirname, '../../src/bin/catenary.js')
 const SECRET = 'a secret that has enough characters\n'
 
 describe('a file that a person has saved', () => {
@@ -18,6 +22,7 @@ describe('a file that a person has saved', () => {
   let cwd: string
   let id: string
   let proof: string
+  let httpPorts: number[]
 
   const run = async (line: string, input: string | Uint8Array = ''): ReturnType<typeof runCommand> =>
     await runCommand(cluster, line.split(' '), { cwd, input })
@@ -29,8 +34,10 @@ describe('a file that a person has saved', () => {
   const textOf = async (name: string): Promise<string> => await readFile(join(cwd, name), 'utf8')
 
   before(async () => {
-    cluster = await LocalCluster.start(1, { closed: true })
     cwd = await mkdtemp(join(tmpdir(), 'catenary-saved-'))
+    httpPorts = await freePorts(1)
+    await writeFile(join(cwd, 'secret'), SECRET, { mode: 0o600 })
+    cluster = await LocalCluster.start(1, { closed: true, httpPorts, passwordSecret: join(cwd, 'secret') })
     await succeeds('stream create orders')
     await succeeds('append orders --proof orders.proof', 'book\npen\n')
     id = (await (await cluster.operator()).openStream('orders')).id
@@ -80,11 +87,36 @@ describe('a file that a person has saved', () => {
       expect(await readClusterFile(await saved(`${await readFile(original, 'utf8')}\n`)))
         .to.deep.equal(await readClusterFile(original))
 
-      await writeFile(join(cwd, 'secret'), SECRET)
       expect(await readSecret(await saved(`${SECRET}\n`))).to.equal(SECRET.trim())
       expect((await JoinSecret.read(join(cwd, 'saved'))).key).to.equal((await JoinSecret.read(join(cwd, 'secret'))).key)
     })
   }
+
+  it('is refused if its UTF-16 is cut off', async () => {
+    expect(await run('append orders', SAVED_FORMS['UTF-16LE']!('a').subarray(0, 3))).to.include({ code: 1 })
+      .and.have.property('stderr').that.contains('is cut off or invalid')
+  })
+
+  it('gives the same password through a real pipe', async () => {
+    const port = httpPorts[0]
+    for (const [index, save] of Object.values(SAVED_FORMS).entries()) {
+      const args = ['user', 'set', `u${index}`, '--peer', join(cluster.dir, CLUSTER_FILE)]
+      const setting = promisify(execFile)(process.execPath, [
+        CATENARY,
+        ...args,
+        '--key',
+        join(cluster.dir, 'operator.key')
+      ])
+      setting.child.stdin!.end(save('pässword 1\n'))
+      await setting
+      const isAccepted = async (password: string): Promise<boolean> => {
+        const headers = { authorization: `Basic ${Buffer.from(`u${index}:${password}`).toString('base64')}` }
+        return (await fetch(`http://127.0.0.1:${port}/v1/stream/unknown`, { headers })).status !== 401
+      }
+
+      expect([await isAccepted('pässword 1'), await isAccepted('pässword 2')]).to.deep.equal([true, false])
+    }
+  })
 
   it('is refused at its limit if it is the wrong one', async () => {
     await using large = await open(join(cwd, 'large'), 'w')
@@ -111,9 +143,12 @@ describe('a file that a person has saved', () => {
     const { code, stderr } = await run('append prices --id run --key-separator :', 'a:1\nb:2\nno key\nc:3\n')
 
     expect(code).to.equal(1)
-    expect(stderr).to.contain('appended 2 records, and left out 0 repeats, up to line 2').and.contain('--skip-lines 3')
+    expect(stderr).to.contain('appended 2 records, and left out 0 repeats').and.contain('--skip-lines 3')
     expect(await succeeds('append prices --id run --key-separator : --skip-lines 3', 'a:1\nb:2\nno key\nc:3\n'))
       .to.contain('appended 1 record')
+
+    const conflict = await run('append prices --id run --key-separator :', 'a:9\nb:2\nx:7\n')
+    expect(conflict.stderr).to.contain('appended 1 record, and left out 1 repeat').and.contain('line 1 was refused')
   })
 
   it('is only readable by its owner if a command has written records into it', async () => {

@@ -1,11 +1,11 @@
 /** Implements `append --id`, which makes it harmless to run the same command again. */
-import { MalformedRecordError, TooLargeError } from '../../base/errors.js'
+import { CatenaryError, MalformedRecordError, TooLargeError } from '../../base/errors.js'
 import { inParallel } from '../../base/in-parallel.js'
 import { formatCount } from '../syntax/sizes.js'
 import { ID_LENGTH_MAX } from '../../client/write/write-options.js'
 import { asStored } from '../../client/write/record-input.js'
 import { UnfinishedError } from '../output/unfinished-error.js'
-import type { AppendOptions, Stream } from '../../api/surface.js'
+import type { AppendOptions, AppendResult, Stream } from '../../api/surface.js'
 import type { BlockInput } from '../input/input.js'
 import type { Output } from '../output/terminal.js'
 
@@ -34,28 +34,37 @@ export async function appendWithIds (
   signal: AbortSignal,
   output: Output
 ): Promise<void> {
+  /** the lines that are done, up to the first one that isn't */
   let count = 0
-  let repeated = 0
-  /** how many records were sent after the first `count`, and may have been written */
-  let unknown = 0
+  /** These include the lines after a failed one that were already on their way. */
+  const done = { appended: 0, repeated: 0 }
+  /** by the numbers of their lines */
+  const failures = new Map<number, unknown>()
+  const appendOne = async (data: Uint8Array, index: number): Promise<AppendResult> => {
+    const number = skip + count + index + 1
+    try {
+      const result = await stream.append(asStored(data), {
+        id: number === 1 ? id : `${id}/${number}`,
+        ack,
+        sign,
+        signal
+      })
+      done[result.repeated ? 'repeated' : 'appended']++
+      return result
+    } catch (err) {
+      failures.set(number, err)
+      throw err
+    }
+  }
   const appendAll = async (records: readonly Uint8Array[]): Promise<void> => {
-    const numbered = records.map((data, index) => ({ data, number: skip + count + index + 1 }))
-    unknown = records.length
-    const results = await inParallel(
-      numbered,
-      IN_FLIGHT,
-      async ({ data, number }) =>
-        await stream.append(asStored(data), { id: number === 1 ? id : `${id}/${number}`, ack, sign, signal })
-    )
-    unknown = 0
+    const results = await inParallel([...records.keys()], IN_FLIGHT, async at => await appendOne(records[at]!, at))
     count += results.length
-    repeated += results.filter(result => result.repeated).length
     if (tokens) {
       await output.write(results.map(result => `${output.isJson ? JSON.stringify(result) : result.token}\n`).join(''))
     }
   }
   const summary = (): string =>
-    `appended ${formatCount(count - repeated, 'record')}, and left out ${formatCount(repeated, 'repeat')}`
+    `appended ${formatCount(done.appended, 'record')}, and left out ${formatCount(done.repeated, 'repeat')}`
 
   try {
     for await (const lines of input.blocks()) {
@@ -66,15 +75,18 @@ export async function appendWithIds (
         await appendAll(records) // The lines before a malformed one are written too.
       }
     }
-  } catch (err) {
-    const place = input.placeOf(count)
-    const isOfNextLine = unknown === 0 && (err instanceof TooLargeError || err instanceof MalformedRecordError)
+  } catch (thrown) {
+    const failedLine = failures.size === 0 ? undefined : Math.min(...failures.keys())
+    const err = failedLine == null ? thrown : failures.get(failedLine)
+    const isRefused = err instanceof CatenaryError && !err.retryable && !signal.aborted
+    const isOfInput = err instanceof TooLargeError || err instanceof MalformedRecordError
+    const line = failedLine ?? (isOfInput ? skip + count + 1 : undefined)
     throw new UnfinishedError(err, [
-      `${summary()}${count === 0 || place == null ? '' : `, up to line ${place.number} of ${place.source}`}`,
-      ...unknown === 0 ? [] : [`up to ${unknown} more may have been written`],
-      'to continue, repeat the command with the same --id, which writes no record twice',
-      ...isOfNextLine ? [`to skip the failed line and all before it, add --skip-lines ${skip + count + 1}`] : []
-    ], { appended: count - repeated, repeated, unknown, skip: skip + count })
+      summary(),
+      line != null && isRefused
+        ? `line ${line} was refused. To skip it and all before it, repeat the command with --skip-lines ${line}`
+        : 'more may have been written. To continue, repeat the command with the same --id, which writes no record twice'
+    ], { ...done, line })
   }
-  await output.summary({ appended: count - repeated, repeated }, [summary()], tokens)
+  await output.summary(done, [summary()], tokens)
 }

@@ -1,4 +1,4 @@
-import { Readable, Writable } from 'node:stream'
+import { Writable } from 'node:stream'
 import { createInterface } from 'node:readline/promises'
 import { DEFAULT_CLIENT_ID } from '../../access/user-quotas.js'
 import { ITERATIONS_MAX, ITERATIONS_MIN, USER_PREFIX } from '../../access/users.js'
@@ -7,10 +7,14 @@ import { defineCommand } from '../command.js'
 import { formatSize } from '../syntax/sizes.js'
 import { makeTable } from '../output/table.js'
 import { UsageError } from '../syntax/usage-error.js'
-import { inUtf8 } from '../../base/saved-text.js'
+import { toText } from '../../chain/index.js'
+import { BlockInput, findSources } from '../input/input.js'
 import { shell } from '../../base/shell.js'
 import type { UserSummary } from '../../protocols/admin/service.js'
 import type { Terminal } from '../output/terminal.js'
+
+/** A longer line of standard input is refused before it is read to its end. */
+const LINE_BYTES_MAX = 64 * 1024
 
 const name = { type: 'string', demandOption: true, describe: "the user's name, without User:" } as const
 const rate = (verb: string): ReturnType<typeof sizeOption> =>
@@ -75,30 +79,38 @@ function labelOf ({ name = '(default)', clientId, isShared }: UserSummary): stri
 }
 
 /** Returns the first line of standard input. On a terminal, the typed characters aren't echoed. */
-async function readPassword ({ stdin, stderr, interrupt }: Terminal): Promise<string> {
-  const terminal = 'isTTY' in stdin && stdin.isTTY === true
-  const output = new Writable({
-    write: (_chunk, _encoding, done) => {
-      done()
-    }
-  })
-  const lines = createInterface({
-    input: terminal ? stdin : Readable.from(inUtf8(stdin)),
-    output,
-    terminal,
-    signal: interrupt
-  })
-  stderr.write(terminal ? 'Password: ' : '')
-  const { value: line = '' } = await lines[Symbol.asyncIterator]().next() as { value?: string }
-  lines.close()
-  if (!terminal) {
-    stdin.destroy() // An open pipe would keep the process alive.
-  }
-  stderr.write(terminal ? '\n' : '')
+async function readPassword (terminal: Terminal): Promise<string> {
+  const { stdin, interrupt } = terminal
+  const read = 'isTTY' in stdin && stdin.isTTY === true ? typedLine : firstLine
+  const line = await read(terminal)
   interrupt.throwIfAborted()
   if (line === '') {
     throw new UsageError('no password given: type it, or pass it as the first line of standard input')
   }
 
   return line
+}
+
+async function typedLine ({ stdin, stderr, interrupt }: Terminal): Promise<string> {
+  const output = new Writable({
+    write: (_chunk, _encoding, done) => {
+      done()
+    }
+  })
+  const lines = createInterface({ input: stdin, output, terminal: true, signal: interrupt })
+  stderr.write('Password: ')
+  const { value: line = '' } = await lines[Symbol.asyncIterator]().next() as { value?: string }
+  lines.close()
+  stderr.write('\n')
+
+  return line
+}
+
+async function firstLine (terminal: Terminal): Promise<string> {
+  const options = { binary: false, crlf: true, skip: 0, recordBytesMax: LINE_BYTES_MAX, interrupt: terminal.interrupt }
+  for await (const [line] of new BlockInput(await findSources([], terminal), options).blocks()) {
+    return toText(line!)
+  }
+
+  return ''
 }

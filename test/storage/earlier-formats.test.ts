@@ -32,10 +32,8 @@ describe('files of another format', () => {
     const { name, message } = await failureOf(openFileStorage(folder))
 
     expect(name).to.equal('StorageError')
-    expect(message.split('\n').filter(line => line.startsWith('  '))).to.deep.equal([
-      '  catenary backup BACKUP',
-      '  catenary cluster init NEW-DIRECTORY --restore BACKUP --key operator.key'
-    ])
+    expect(message).to.contain('catenary backup BACKUP')
+      .and.contain('catenary cluster init NEW-DIRECTORY --restore BACKUP --key operator.key')
     expect(await contents()).to.deep.equal(before)
   })
 

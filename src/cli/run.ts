@@ -111,12 +111,12 @@ async function explainFailure (
     await introduceNodes(client, output)
   }
   if (err instanceof HistoryMismatchError && where.context != null) {
-    const options = [
+    const connectionOptions = [
       ...where.key == null ? [] : ['--key', where.key],
       ...(where.peer ?? []).flatMap(peer => ['--peer', peer])
     ]
     output.note(
-      `context ${where.context} knows a newer state of its cluster than the nodes. If the cluster was restored from a backup, create the context again: ${shell`catenary context add ${where.context} ${options}`}`
+      `context ${where.context} knows a newer state of its cluster than the nodes. If the cluster was restored from a backup, create the context again: ${shell`catenary context add ${where.context} ${connectionOptions}`}`
     )
   }
   if (keyFile != null && err instanceof NotAllowedError) {

@@ -9,12 +9,17 @@ import type { SyntaxCommand } from '../../src/cli/syntax/syntax-command.js'
 
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url))
 const ID = `b${'a'.repeat(52)}`
+const PEER = '12D3KooWDpJ7As7BWAwRMfu1VU2WCqNjvq387JEYKDBj4kx6nXTN'
 /** what is put in for an expression or a placeholder, by its text */
 const SAMPLES: ReadonlyArray<readonly [RegExp, string]> = [
   [/token/i, `${ID}.${ID}`],
   [/^(segment|seal)$/, ID],
+  [/^connectionOptions$/, '--key operator.key'],
+  [/^trustOptions$/, `--stream ${ID}`],
+  [/^trustKeyOptions$/, `--trust-key ${PEER}`],
+  [/^admins\./, `--admins ${PEER}`],
   [/height|from|count|erasure$|\brun$/i, '1'],
-  [/peer|user|^id$/i, '12D3KooWDpJ7As7BWAwRMfu1VU2WCqNjvq387JEYKDBj4kx6nXTN'],
+  [/peer|user|^id$/i, PEER],
   [/right/i, 'read'],
   [/^flag$|^flags\.join/, '--key-index'],
   [/^format$/, '--binary'],
@@ -22,6 +27,8 @@ const SAMPLES: ReadonlyArray<readonly [RegExp, string]> = [
 ]
 /** A command begins with a word, and ends with its sentence or clause, or at a pipe. */
 const COMMAND = /(?<![\w/.-])catenary (?=[a-z])((?:[^.,;:)|`\n]|[.,:](?=\S))+)/g
+/** the commands with a value whose sentence goes on to say which options they need */
+const UNFINISHED = new Set(['stream erase orders'])
 /** marks the text that was put in */
 const VALUE = '\0'
 
@@ -75,7 +82,7 @@ async function faultOf (command: string): Promise<string | undefined> {
 async function faultOfMention (command: string): Promise<string | undefined> {
   const words = wordsOf(command)
   const fault = await faultOf(command)
-  if (fault == null || command.includes(VALUE)) {
+  if (fault == null || (command.includes(VALUE) && !UNFINISHED.has(words.join(' ')))) {
     return fault
   }
   const { help = '' } = await parse([...words.slice(0, 2), '--help']).catch(() => ({ help: '' }))

@@ -279,9 +279,11 @@ async function restored (
       signal
     }
   )
-  const trust = (cluster.trustKeys ?? []).flatMap(peerId => ['--trust-key', peerId])
+  const trustKeyOptions = (cluster.trustKeys ?? []).flatMap(peerId => ['--trust-key', peerId])
   const clusterFile = resolve(folder, CLUSTER_FILE)
-  const restore = shell`catenary restore ${backup} --peer ${clusterFile} --key ${key?.file ?? keyFile} ${trust}`
+  const restore = shell`catenary restore ${backup} --peer ${clusterFile} --key ${
+    key?.file ?? keyFile
+  } ${trustKeyOptions}`
 
   return {
     cluster,
@@ -308,7 +310,7 @@ async function restored (
       'Also wipe the nodes and delete the backups that are newer than this backup, and run catenary node forget unlisted.',
       ...key == null
         ? [
-          `The new key is in ${keyFile}. Only these nodes trust it, and clients that are given${trust}.`,
+          `The new key is in ${keyFile}. Only these nodes trust it, and clients that are given ${shell`${trustKeyOptions}`}.`,
           'Passwords and commands that are sent to these nodes are also valid in the original cluster.'
         ]
         : [],
@@ -319,7 +321,7 @@ async function restored (
           `The cluster had an archive. ${
             key == null ? 'Unless this is a drill, pass' : 'Pass'
           } its URL as --archive to the nodes and to that command${
-            trust.length === 0 ? '' : ' with --take-over'
+            trustKeyOptions.length === 0 ? '' : ' with --take-over'
           }, so that the archived segments stay there.`
         ]
         : []

@@ -92,9 +92,9 @@ export const erasuresCommand = defineCommand(
         const [first] = evidence
         const which = first!.genesisBytes.length === 0 ? ['--any-stream'] : ['--stream', wholeStreamOf(first!)]
         const recoveries = new Set(evidence.flatMap(({ seals }) => seals.flatMap(seal => recoveryOf(seal)?.id ?? [])))
-        const options = [...which, ...[...recoveries].flatMap(id => ['--recovery', id])]
+        const trustOptions = [...which, ...[...recoveries].flatMap(id => ['--recovery', id])]
         output.note(
-          `wrote ${statement}. To check it: ${shell`catenary verify-proof ${statement} --erasures ${options}`}`
+          `wrote ${statement}. To check it: ${shell`catenary verify-proof ${statement} --erasures ${trustOptions}`}`
         )
       }
       if (wait && report != null) {

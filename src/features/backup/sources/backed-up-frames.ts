@@ -217,7 +217,7 @@ async function objectWith (
   }
 
   throw new InvalidBackupError(
-    `a file of segment ${number} of ${segment.descriptor.settings.name} is missing or damaged in streams/${files.stream}. If the cluster still exists, run catenary backup with the version that has written this backup. It copies a missing file again`
+    `a file of segment ${number} of ${segment.descriptor.settings.name} is missing or damaged in streams/${files.stream}. If the cluster still exists, use the version that has written this backup to run catenary backup. It copies a missing file again`
   )
 }
 

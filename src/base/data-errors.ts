@@ -135,7 +135,7 @@ export class RecoveryNotAcceptedError extends CatenaryError {
     super(
       `Recovery ${id} is not accepted: key ${key} has cut stream ${stream} at height ${cut} on ${
         new Date(timestamp / 1000).toISOString()
-      }, instead of its copies. Confirm this id with the stream's owner, and then pass it with --recovery. The owner gets one value for all of them from: catenary stream recoveries`
+      }, instead of its copies. Confirm this id with the stream's owner, and then pass it with --recovery. The owner gets one value for all of them from: catenary stream recoveries. If you trust all recoveries of this key, a verifier also takes --recovery-key`
     )
   }
 }

@@ -12,7 +12,6 @@ import { decodeGenesis } from '../seals/genesis.js'
 import { Fields, jsonOf, linkIn, linkToJson, sealsOf, sealToJson } from './proof-file.js'
 import { confirmStream, verifySeals } from './proof.js'
 import { firstSegment } from '../seals/seal-chain.js'
-import { trusting } from '../seals/certificate.js'
 import { acceptedRecoveries } from '../seals/recovery.js'
 import { FORMER_STATEMENTS } from '../../former/chain/former-statements.js'
 import type { VerifySignature } from '../seals/certificate.js'
@@ -20,8 +19,9 @@ import type { JoinedReport } from './erasure-report.js'
 import type { ErasureStatement, StatedErasure, StatementForm } from './erasure-statement.js'
 import type { StreamId } from '../ids.js'
 import type { PartitionLink } from './partition-link.js'
+import type { Recovery } from '../seals/recovery.js'
 import type { CertifiedSeal } from '../seals/seal-chain.js'
-import { checkProofOptions } from './proof.js'
+import { checkProofOptions, trustingKeysOf } from './proof.js'
 import { toUtf8 } from '../../base/saved-text.js'
 import type { VerifyProofOptions } from './proof.js'
 
@@ -58,6 +58,8 @@ export interface ProvenErasures {
   /** true if the statements also cover earlier erasures, which the file doesn't list */
   readonly hasEarlier: boolean
   readonly statements: readonly ErasureStatement[]
+  /** the accepted recoveries on which the evidence rests, the oldest first */
+  readonly recoveries: readonly Recovery[]
   /** what the statements say together. The data is only gone if its `state` is `done` */
   readonly report: JoinedReport
 }
@@ -93,7 +95,7 @@ export async function verifyErasureFile (
   }
 
   return await Promise.all(
-    streams.map(async evidence => await verifyErasures(evidence, trusting(verify, options.trustKeys), options))
+    streams.map(async evidence => await verifyErasures(evidence, trustingKeysOf(verify, options), options))
   )
 }
 
@@ -163,7 +165,7 @@ function hasOneOfEach (statements: readonly ErasureStatement[]): boolean {
 async function verifyErasures (
   { genesisBytes, seals, link, earlierDigest, erasures, statements }: ErasureEvidence,
   verify: VerifySignature,
-  { stream: expected, recoveries: accepted }: VerifyProofOptions
+  { stream: expected, ...accepted }: VerifyProofOptions
 ): Promise<ProvenErasures> {
   const listed = { erasures, hasEarlier: earlierDigest != null }
   const stated = { ...identityOf({ genesisBytes, statements }), ...listed, statements, report: reportOf(statements) }
@@ -171,19 +173,19 @@ async function verifyErasures (
     if (expected != null) {
       throw new InvalidProofError("its stream is removed, so nothing ties the signers to the stream's id")
     }
-    return { ...stated, isStreamConfirmed: false, isSignedByMajority: false }
+    return { ...stated, isStreamConfirmed: false, isSignedByMajority: false, recoveries: [] }
   }
   const first = firstSegment(genesisBytes)
   const { shards } = (await verifySeals(first, seals, verify)).descriptor
   const linking = await confirmStream(expected, { genesisBytes, seals, link }, verify)
-  acceptedRecoveries([...linking, ...seals], accepted)
+  const recoveries = acceptedRecoveries([...linking, ...seals], accepted)
   const signers = new Set(statements.map(({ peerId }) => peerId))
   const isSignedByMajority = shards.filter(({ peerId }) => signers.has(peerId)).length >= majority(shards.length)
   if (expected != null && !isSignedByMajority) {
     throw new InvalidProofError("the nodes that signed it don't include a majority of the stream's last copies")
   }
 
-  return { ...stated, isStreamConfirmed: expected != null, isSignedByMajority }
+  return { ...stated, isStreamConfirmed: expected != null, isSignedByMajority, recoveries }
 }
 
 /** Returns the id and the name of a partition. Those of a removed one are only the nodes' word. */

@@ -25,7 +25,7 @@ import type { PartitionLink } from './partition-link.js'
 import type { ProvenRange } from './proof-blocks.js'
 import type { CertifiedSeal, DescribedSegment } from '../seals/seal-chain.js'
 import type { Content } from '../seals/settings.js'
-import type { Recovery } from '../seals/recovery.js'
+import type { AcceptedRecoveries, Recovery } from '../seals/recovery.js'
 
 /** If the proof is for the receipt's hash alone, `from` and `to` are both the receipt's end. */
 export interface Proof extends ProvenRange, Anchor {
@@ -96,18 +96,12 @@ export interface Proven {
   readonly compactedAt?: Timestamp
 }
 
-export interface VerifyProofOptions {
+export interface VerifyProofOptions extends AcceptedRecoveries {
   /**
    * id of the expected stream, which covers its partitions and survivors, from a source that you trust
    * @default any stream, and `isStreamConfirmed` is false
    */
   readonly stream?: StreamId
-  /**
-   * ids of the recoveries to accept, from a source that you trust as much as for the stream's id. With `any`, the proof
-   * is only as strong as the recovery keys, and the caller has to check `recoveries` in the result. An entry may have
-   * several ids between commas, as `catenary stream recoveries` prints them @default none
-   */
-  readonly recoveries?: readonly string[] | 'any' | undefined
   /** peer ids that may sign recoveries although the stream doesn't name them, as in a drill @default none */
   readonly trustKeys?: readonly string[] | undefined
 }
@@ -115,6 +109,11 @@ export interface VerifyProofOptions {
 /** @throws {InvalidArgumentError} for `stream: undefined`, which would accept a proof of any stream */
 export function checkProofOptions (call: string, options: VerifyProofOptions): void {
   checkNotUndefined(call, options, 'stream', 'accept a proof of any stream')
+}
+
+/** Returns a verifier for which the keys of these options may sign recoveries, even if the stream doesn't name them. */
+export function trustingKeysOf (verify: VerifySignature, options: VerifyProofOptions): VerifySignature {
+  return trusting(verify, [options.trustKeys ?? [], options.recoveryKeys ?? []].flat())
 }
 
 /**
@@ -131,7 +130,7 @@ export async function verifyProof (
   options: VerifyProofOptions = {}
 ): Promise<Proven> {
   checkProofOptions('verifyProof', options)
-  const { stream, recoveries: accepted, trustKeys } = options
+  const { stream } = options
   if (typeof verifySignature !== 'function') {
     throw new InvalidArgumentError(
       'verifyProof: verify is what checks signatures, as verifySignature does, and was not given'
@@ -140,7 +139,7 @@ export async function verifyProof (
   if (proof.compacted != null) {
     return await verifySurvivor(proof, verifySignature, options)
   }
-  const verify = trusting(verifySignature, trustKeys)
+  const verify = trustingKeysOf(verifySignature, options)
   const { receipt, recoveryFrame } = proof
   const first = firstSegment(proof.genesisBytes)
   const last = await verifySeals(first, proof.seals, verify)
@@ -165,7 +164,7 @@ export async function verifyProof (
   const { blocks, lastHash, erased, leftOut } = verifyAnchor(proof, proof, receipt, baseHeight)
 
   const linking = await confirmStream(stream, proof, verify)
-  const recoveries = acceptedRecoveries([...linking, ...proof.seals, ...own == null ? [] : [own]], accepted)
+  const recoveries = acceptedRecoveries([...linking, ...proof.seals, ...own == null ? [] : [own]], options)
 
   return {
     stream: last.stream,
@@ -194,15 +193,16 @@ export async function verifyProof (
 async function verifySurvivor (
   { compacted: chain, link, ...proof }: Proof,
   verify: VerifySignature,
-  { stream, recoveries: accepted, trustKeys }: VerifyProofOptions
+  options: VerifyProofOptions
 ): Promise<Proven> {
+  const { stream } = options
   const first = firstSegment(chain!.genesisBytes)
-  const { compacted } = (await verifySeals(first, chain!.seals, trusting(verify, trustKeys))).descriptor
-  const linking = await confirmStream(stream, { ...chain!, link }, trusting(verify, trustKeys))
+  const { compacted } = (await verifySeals(first, chain!.seals, trustingKeysOf(verify, options))).descriptor
+  const linking = await confirmStream(stream, { ...chain!, link }, trustingKeysOf(verify, options))
   if (compacted == null) {
     throw new InvalidProofError(`its seals of stream ${first.stream} lead to no compaction`)
   }
-  const proven = await verifyProof(proof, verify, { stream: compacted.companion, recoveries: accepted, trustKeys })
+  const proven = await verifyProof(proof, verify, { ...options, stream: compacted.companion })
   const [block] = proven.records
   if (
     block == null || proven.to !== proven.from + 1 || block.height <= compacted.planHeight ||
@@ -222,7 +222,7 @@ async function verifySurvivor (
     from: height,
     to: height + 1,
     records: [new VerifiedRecord({ token, height, timestamp, producer, data }, true, first.stream)],
-    recoveries: [...acceptedRecoveries([...linking, ...chain!.seals], accepted), ...proven.recoveries],
+    recoveries: [...acceptedRecoveries([...linking, ...chain!.seals], options), ...proven.recoveries],
     compactedAt: compacted.time
   }
 }

@@ -60,19 +60,29 @@ export function recoveryOf ({ frameBytes, certificate }: CertifiedSeal): Recover
   }
 }
 
-/**
- * Returns the recoveries among verified seals.
- *
- * @param accepted - ids of the recoveries that the caller accepts; an entry may have several between commas
- * @throws {RecoveryNotAcceptedError} for any other
- */
+/** The recoveries that a verifier's user accepts. */
+export interface AcceptedRecoveries {
+  /**
+   * ids of the recoveries to accept, from a source that you trust as much as for the stream's id. With `any`, the proof
+   * is only as strong as the recovery keys, and the caller has to check `recoveries` in the result. An entry may have
+   * several ids between commas, as `catenary stream recoveries` prints them @default none
+   */
+  readonly recoveries?: readonly string[] | 'any' | undefined
+  /**
+   * peer ids of the keys whose recoveries are all accepted, in every stream. The result's `recoveries` has the heights
+   * that each of them has lost @default none
+   */
+  readonly recoveryKeys?: readonly string[] | undefined
+}
+
+/** Returns the recoveries among verified seals. @throws {RecoveryNotAcceptedError} unless each is accepted */
 export function acceptedRecoveries (
   seals: readonly CertifiedSeal[],
-  accepted: readonly string[] | 'any' = []
+  { recoveries: accepted = [], recoveryKeys = [] }: AcceptedRecoveries
 ): Recovery[] {
   const recoveries = seals.flatMap(seal => recoveryOf(seal) ?? [])
   const ids = accepted === 'any' ? undefined : new Set([accepted].flat().flatMap(value => value.split(',')))
-  const unknown = recoveries.find(({ id }) => ids?.has(id) === false)
+  const unknown = recoveries.find(({ id, key }) => ids?.has(id) === false && ![recoveryKeys].flat().includes(key))
   if (unknown != null) {
     throw new RecoveryNotAcceptedError(unknown.stream, unknown.id, unknown.key, unknown.timestamp, unknown.cut)
   }

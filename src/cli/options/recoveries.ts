@@ -1,5 +1,5 @@
 /** Recoveries on the command line. */
-import { isHashId } from '../../chain/index.js'
+import { isHashId, isPeerId } from '../../chain/index.js'
 import { signerOf } from '../../transport/keys.js'
 import { numberOption, textOption } from '../syntax/arguments.js'
 import { keyOf } from './files.js'
@@ -21,6 +21,19 @@ export const recoveryOption = {
         throw new UsageError(`expected the id of a recovery, but got ${id}`)
       }
       return id
+    })
+} as const
+
+export const acceptedKeyOption = {
+  type: 'string',
+  array: true,
+  describe: 'peer id of a recovery key, all of whose recoveries are accepted',
+  coerce: (keys: string[]) =>
+    keys.map(key => {
+      if (!isPeerId(key)) {
+        throw new UsageError(`expected the peer id of a key, which begins with 12D3KooW, but got ${key}`)
+      }
+      return key
     })
 } as const
 

@@ -2,6 +2,7 @@ import { reportLines, reportOf, verifyErasureFile } from '../../chain/index.js'
 import { countOf } from '../../chain/heights.js'
 import { verifySignature } from '../../transport/signatures.js'
 import { exitUnlessDone } from '../output/erasure-outcome.js'
+import { describeRecovery, recoveryJson } from '../options/recoveries.js'
 import { formatCount, formatTime } from '../syntax/sizes.js'
 import { onlyGiven } from '../../base/undefined-options.js'
 import { hasFoundNothing, NOTHING_FOUND } from '../../chain/proofs/erasure-report.js'
@@ -35,6 +36,7 @@ export async function checkErasureFile (
       places: report.places,
       streams: streams.map(({ report: _, ...proven }) => ({
         ...proven,
+        recoveries: proven.recoveries.map(recoveryJson),
         statements: proven.statements.map(({ peerId, time }) => ({ peerId, time }))
       }))
     },
@@ -49,9 +51,10 @@ export async function checkErasureFile (
   exitUnlessDone(report)
 }
 
-function linesOf ({ stream, name, hasEarlier, erasures, statements }: ProvenErasures): string[] {
+function linesOf ({ stream, name, hasEarlier, erasures, statements, recoveries }: ProvenErasures): string[] {
   return [
     `stream    ${name}, ${stream}`,
+    ...recoveries.map(recovery => `recovery  ${describeRecovery(recovery)}`),
     ...hasEarlier ? ["erasures  there are earlier ones, which this file doesn't list"] : [],
     ...erasures.map(({ height, reference, ranges, by, requestedAt }) => {
       const blocks = formatCount(countOf(ranges), 'record')

@@ -4,10 +4,11 @@ import { isNextHeight, readProofs } from '../../chain/proofs/proof-file.js'
 import { InvalidProofError } from '../../base/errors.js'
 import { verifySignature } from '../../transport/signatures.js'
 import { findSources } from '../input/input.js'
+import { describeRecovery, recoveryJson } from '../options/recoveries.js'
 import { Coverage, uncheckedStreamLine } from './coverage.js'
 import type { Contradiction, SignedHistory } from '../../chain/proofs/contradiction.js'
 import type { VerifiedProof } from '../../chain/proofs/proof-file.js'
-import type { Height, Proof, Proven, VerifyFileOptions } from '../../chain/index.js'
+import type { Height, Proof, Proven, Recovery, VerifyFileOptions } from '../../chain/index.js'
 import type { Source } from '../input/input.js'
 import type { Output, Terminal } from '../output/terminal.js'
 
@@ -66,12 +67,15 @@ export async function compareProofs (
       `${other.name} lacks the records of ${one.name} from height ${sameBelow} on, because it ends before them. They may have been removed. Ask for a proof up to the stream's end. If ${one.name} is the later file, name it second`
     )
   }
+  const recoveries = [...new Map([...one.recoveries, ...other.recoveries]).values()]
+  const ranges = both.map(({ coverage }) => coverage)
   await output.result(
-    { contradiction: null, isStreamConfirmed, sameBelow, files: both.map(({ coverage }) => coverage) },
+    { contradiction: null, isStreamConfirmed, sameBelow, files: ranges, recoveries: recoveries.map(recoveryJson) },
     [
       `${verdict}, and have the same history below height ${sameBelow}`,
       ...isStreamConfirmed ? [] : [uncheckedStreamLine(one.streamName)],
       ...both.map(({ name, coverage }) => `${name} has ${coverage.describe()}`),
+      ...recoveries.map(recovery => `recovery  ${describeRecovery(recovery)}`),
       ...both.flatMap(({ name, coverage }) => coverage.uncheckedLines(name)),
       `not checked: whether the history was rewritten from height ${sameBelow} on, and whether records outside these ranges exist`
     ].join('\n')
@@ -107,6 +111,8 @@ async function readSideBySide (
 class ComparedFile {
   readonly name: string
   readonly coverage = new Coverage()
+  /** the recoveries on which the proofs rest, by id */
+  readonly recoveries = new Map<string, Recovery>()
   streamName = ''
   histories: readonly SignedHistory[] = []
   /** whether the other file contains the last hash of the current proof, or has another hash for that height */
@@ -137,6 +143,7 @@ class ComparedFile {
     this.#proven = proven
     this.#hashes = chainedHashesOf(proof)
     this.coverage.add(proven)
+    proven.recoveries.forEach(recovery => this.recoveries.set(recovery.id, recovery))
     this.streamName = proven.name
     this.histories = signedHistoriesOf(proof, this.#hashes)
     this.endInOther = 'unknown'

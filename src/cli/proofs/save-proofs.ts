@@ -1,9 +1,9 @@
 import { open } from 'node:fs/promises'
 import { encodeProof } from '../../chain/index.js'
 import { InvalidArgumentError } from '../../base/errors.js'
-import { proveRange } from './prove-range.js'
+import { proveRange } from '../../client/read/prove-range.js'
 import { PRIVATE_FILE } from '../output/private-file.js'
-import type { ProvingStream, RangeToProve } from './prove-range.js'
+import type { ProvingStream, RangeToProve } from '../../client/read/prove-range.js'
 
 /** Writes the file of `append --proof`: consecutive proofs of the appended blocks. */
 export async function saveProofs (stream: ProvingStream, range: RangeToProve, path: string): Promise<void> {

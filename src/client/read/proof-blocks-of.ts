@@ -16,6 +16,8 @@ export interface ProofRange {
   readonly producer?: Uint8Array | undefined
   /** the token that the first block must have @default any */
   readonly token?: string | undefined
+  /** a lower limit than the usual one for the size of the blocks */
+  readonly bytesMax?: number | undefined
 }
 
 /**
@@ -25,8 +27,9 @@ export interface ProofRange {
  */
 export async function proofBlocksOf (
   batches: AsyncIterable<{ readonly frames: readonly Frame[] }>,
-  { from, to, until, producer, token }: ProofRange
+  { from, to, until, producer, token, bytesMax = Infinity }: ProofRange
 ): Promise<Pick<Proof, 'prevHash' | 'blocksBytes'> | undefined> {
+  const limit = Math.min(bytesMax, BLOCKS_BYTES_MAX)
   const blocks: Uint8Array[] = []
   let prevHash: Uint8Array | undefined
   let bytes = 0
@@ -48,8 +51,8 @@ export async function proofBlocksOf (
         }
       }
     }
-    if (bytes > BLOCKS_BYTES_MAX) {
-      throw new TooLargeError('A proof of these records', bytes, BLOCKS_BYTES_MAX)
+    if (bytes > limit) {
+      throw new TooLargeError('A proof of these records', bytes, limit)
     }
   }
 

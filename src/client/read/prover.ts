@@ -28,13 +28,15 @@ import type { Certificate, CertifiedSeal, DescribedSegment, Height, Proof } from
 import type { SealStep } from '../../protocols/directory/seal-walk.js'
 import type { CertifiedHeight, PeerAddresses } from '../../protocols/directory/service.js'
 import type { BoundedSegment, ProvenRecovery } from './proven-segments.js'
-import type { PROVE_OPTIONS } from './read-options.js'
+import type { PROVE_OPTIONS, ProveOptions } from './read-options.js'
 import type { ReaderContext } from './read-plan.js'
 
-type ProvedRange = Pick<
-  ReturnType<typeof PROVE_OPTIONS.of> & { readonly count: number },
-  'height' | 'count' | 'token' | 'receipt' | 'producer' | 'signal'
->
+type ProvedRange =
+  Pick<
+    ReturnType<typeof PROVE_OPTIONS.of> & { readonly count: number },
+    'height' | 'count' | 'token' | 'receipt' | 'producer' | 'signal'
+  > &
+  Pick<ProveOptions, 'bytesMax'>
 
 /** The first attempt of `receipt` reuses the last search for the newest segment if it is at most this old, in ms. */
 const RECENT_MS = 1_000
@@ -80,7 +82,7 @@ export class Prover {
    * @throws {StreamUnavailableError} if no node has the required data
    */
   async prove (
-    { height, count, token, receipt: given, producer, signal = new AbortController().signal }: ProvedRange
+    { height, count, token, receipt: given, producer, bytesMax, signal = new AbortController().signal }: ProvedRange
   ): Promise<Proof> {
     const { metadata, proven, stream } = this.#context
     const genesisBytes = await this.#genesis(signal)
@@ -95,7 +97,8 @@ export class Prover {
     const tail = isHashAlone
       ? { receipt: given, path: [], prevHash: given.hash, blocksBytes: new Uint8Array(0) }
       : await this.#certified(found, last, signal, async ({ receipt, path }) => {
-        const blocks = await this.#blocks(segment, height, to, anchorEndOf(to, receipt), { producer, token }, signal)
+        const wanted = { producer, token, bytesMax }
+        const blocks = await this.#blocks(segment, height, to, anchorEndOf(to, receipt), wanted, signal)
         const anchor = { blocksBytes: blocks.blocksBytes, path }
         verifyAnchor({ from: height, to, prevHash: blocks.prevHash }, anchor, receipt, segment.descriptor.baseHeight)
         return { receipt, path, ...blocks }
@@ -352,7 +355,7 @@ export class Prover {
     from: Height,
     to: Height,
     until: Height,
-    { producer, token }: Pick<ProvedRange, 'producer' | 'token'>,
+    wanted: Pick<ProvedRange, 'producer' | 'token' | 'bytesMax'>,
     signal: AbortSignal
   ): Promise<Pick<Proof, 'prevHash' | 'blocksBytes'>> {
     const reader = new Reader(this.#context, {
@@ -365,7 +368,7 @@ export class Prover {
       fresh: 'decided',
       signal
     })
-    const blocks = await proofBlocksOf(reader.batches(), { from, to, until, producer, token })
+    const blocks = await proofBlocksOf(reader.batches(), { from, to, until, ...wanted })
     if (blocks == null) {
       throw this.#context.metadata.unavailable(this.#context.stream)
     }

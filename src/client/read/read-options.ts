@@ -317,6 +317,8 @@ export interface ProveOptions extends OfAppended {
   readonly count?: number | undefined
   /** include only the data of records with this producer id in the proof @default all */
   readonly producer?: Uint8Array
+  /** A proof whose blocks have more bytes is refused early, with a `TooLargeError`. @default 32 MiB @internal */
+  readonly bytesMax?: number | undefined
   /**
    * To prove only the stream's hash at the end of a receipt, pass the receipt here, its end as `height`, and a `count`
    * of 0.
@@ -330,6 +332,7 @@ export const PROVE_OPTIONS = new Options(
   {
     height: height.needed,
     count: whole(0),
+    bytesMax: whole(1),
     tokens: listOf(token).notUndefined('prove one record'),
     producer: objectWith<Uint8Array>('16 bytes', 'byteLength').notUndefined('include the data of all producers'),
     token: token.notUndefined('prove whichever record has this height'),

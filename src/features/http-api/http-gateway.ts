@@ -17,6 +17,7 @@ import { KeyWrites } from './keys/key-writes.js'
 import { problemOf } from './problem.js'
 import { PartitionFollowers } from './read/follower.js'
 import { OpenReads } from './read/open-reads.js'
+import { ProofReads } from './read/proof-reads.js'
 import { HttpReads } from './read/stream-reads.js'
 import { TokenReads } from './read/token-reads.js'
 import { checkMethod, REQUEST_HEADERS, routeOf, ROUTES } from './routes.js'
@@ -100,7 +101,7 @@ export class HttpGateway {
     const intake = new Intake(runtime, streams, new RequestMemory(MEMORY_BYTES, cells))
     const keyWrites = new KeyWrites(runtime, streams, intake)
     const whole = streamHandlersOf(new HttpReads(runtime, readParts), new HttpWrites(runtime, streams, intake))
-    this.#handlers = handlersOf(whole, new TokenReads(runtime, readParts))
+    this.#handlers = handlersOf(whole, new TokenReads(runtime, readParts), new ProofReads(runtime, readParts))
     this.#keyHandlers = streamHandlersOf(new KeyReads(runtime, readParts, keyWrites), keyWrites)
     this.#acceptor = createAcceptor({
       ...authenticator.tlsFor(this.name),
@@ -302,7 +303,7 @@ function streamHandlersOf (reads: HttpReads | KeyReads, writes: HttpWrites | Key
   }
 }
 
-function handlersOf (stream: Handlers['stream'], tokens: TokenReads): Handlers {
+function handlersOf (stream: Handlers['stream'], tokens: TokenReads, proofs: ProofReads): Handlers {
   const description = Buffer.from(JSON.stringify(openApi))
 
   return {
@@ -310,6 +311,7 @@ function handlersOf (stream: Handlers['stream'], tokens: TokenReads): Handlers {
     records: stream,
     record: { GET: async call => await tokens.record(call) },
     proof: { GET: async call => await tokens.proof(call) },
+    proofs: { GET: async call => await proofs.get(call) },
     'openapi.json': { GET: async ({ reply }) => await reply.send(200, { 'content-type': JSON_TYPE }, description) }
   }
 }

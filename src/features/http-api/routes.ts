@@ -8,6 +8,7 @@ export const ROUTES = {
   records: ['GET', 'HEAD', 'POST', 'PUT', 'DELETE'],
   record: ['GET'],
   proof: ['GET'],
+  proofs: ['GET'],
   'openapi.json': ['GET']
 } as const
 
@@ -28,7 +29,7 @@ export const REQUEST_HEADERS = [
   'stream-ttl'
 ]
 
-const PATH = /^\/v1\/(?:(openapi\.json)|(stream|records)\/([^/]+)(?:\/(.*))?|(record|proof)\/(.+))$/
+const PATH = /^\/v1\/(?:(openapi\.json)|(stream|records)\/([^/]+)(?:\/(.*))?|(record|proofs?)\/(.+))$/
 
 export type Route = keyof typeof ROUTES
 export type Method<R extends Route = Route> = typeof ROUTES[R][number]
@@ -47,8 +48,8 @@ export interface RoutedUrl {
  */
 export function routeOf (url: string): RoutedUrl {
   const at = url.includes('?') ? url.indexOf('?') : url.length
-  const [, document, streamRoute, stream, key, tokenRoute, token] = PATH.exec(url.slice(0, at)) ?? []
-  const route = document ?? streamRoute ?? tokenRoute
+  const [, document, streamRoute, stream, key, otherRoute, rest] = PATH.exec(url.slice(0, at)) ?? []
+  const route = document ?? streamRoute ?? otherRoute
   if (route == null) {
     throw new HttpError(
       404,
@@ -60,7 +61,7 @@ export function routeOf (url: string): RoutedUrl {
     decodeURIComponent(query) // `URLSearchParams` would silently replace what is invalid, and so select another key.
     return {
       route: route as Route,
-      name: decodeURIComponent(stream ?? token ?? ''),
+      name: decodeURIComponent(stream ?? rest ?? ''),
       key: key && decodeURIComponent(key),
       query: new URLSearchParams(query)
     }

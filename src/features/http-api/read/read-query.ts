@@ -6,6 +6,7 @@ import { selectionOf } from '../../../client/selection.js'
 import { headerOf, headerParameters, parameterOf } from '../call.js'
 import { withOffset } from '../format/query-time.js'
 import { place } from '../../../client/validators.js'
+import type { RangePositions } from '../../../client/read/range-to-prove.js'
 import type { From } from '../../../client/validators.js'
 import type { Selection } from '../../../client/selection.js'
 import type { Call } from '../call.js'
@@ -16,6 +17,7 @@ export const START = '-1'
 export const NOW = 'now'
 /** the maximum of `last` and `limit` */
 export const COUNT_MAX = 100_000
+const PROOF_PARAMETERS = ['from', 'until', 'limit', 'live']
 
 export interface ReadQuery {
   readonly live: 'sse' | 'long-poll' | undefined
@@ -29,6 +31,13 @@ export interface ReadQuery {
   /** the position before which the read ends. It also counts with an offset */
   readonly until: From | undefined
   readonly last: number | undefined
+  readonly limit: number | undefined
+}
+
+export interface ProofQuery extends RangePositions {
+  /** true for a long poll */
+  readonly isLive: boolean
+  /** the most heights to prove */
   readonly limit: number | undefined
 }
 
@@ -51,9 +60,7 @@ export function readQueryOf (call: Call): ReadQuery {
   if (live === 'sse' && limit != null) {
     throw new InvalidArgumentError("live=sse and limit can't be combined. Close the connection when you have enough")
   }
-  if (live != null && until != null) {
-    throw new InvalidArgumentError("live and until can't be combined. Leave out live to read up to a position")
-  }
+  checkNotLiveUntil(live, until)
   if (from != null && last != null) {
     throw new InvalidArgumentError("from and last can't be combined, because each sets where the read starts")
   }
@@ -66,14 +73,46 @@ export function readQueryOf (call: Call): ReadQuery {
     cursor: parameterOf(call, 'cursor'),
     selection: selectionIn(call),
     from: from == null ? undefined : withOffset(from),
-    until: until == null ? undefined : positionIn(withOffset(until)),
+    until: until == null ? undefined : positionIn(until, 'until'),
     last,
     limit
   }
 }
 
-function positionIn (text: string): From {
-  return place.needed.check(/^\d+$/.test(text) ? Number(text) : text, 'The parameter until')
+/** @throws {InvalidArgumentError} naming the parameter */
+export function proofQueryOf (call: Call): ProofQuery {
+  const other = call.query.keys().find(name => !PROOF_PARAMETERS.includes(name))
+  if (other != null) {
+    throw new InvalidArgumentError(
+      `The parameter ${shown(other)} doesn't apply to proofs, which cover all records of a range. Use ${
+        PROOF_PARAMETERS.join(', ')
+      }`
+    )
+  }
+  const live = parameterOf(call, 'live')
+  const from = parameterOf(call, 'from')
+  const until = parameterOf(call, 'until')
+  if (live != null && live !== 'long-poll') {
+    throw new InvalidArgumentError(`The parameter live is ${shown(live)}, and must be long-poll`)
+  }
+  checkNotLiveUntil(live, until)
+
+  return {
+    isLive: live != null,
+    from: from == null ? 'start' : positionIn(from, 'from'),
+    until: until == null ? undefined : positionIn(until, 'until'),
+    limit: countOf(call, 'limit')
+  }
+}
+
+function checkNotLiveUntil (live: string | undefined, until: string | undefined): void {
+  if (live != null && until != null) {
+    throw new InvalidArgumentError("live and until can't be combined. Leave out live to read up to a position")
+  }
+}
+
+function positionIn (text: string, parameter: string): From {
+  return place.needed.check(/^\d+$/.test(text) ? Number(text) : withOffset(text), `The parameter ${parameter}`)
 }
 
 function selectionIn (call: Call): Selection | undefined {

@@ -24,7 +24,7 @@ const HEARTBEAT = Buffer.from(':\n\n')
 const CURSORS_BEGAN_MS = Date.UTC(2024, 9, 9)
 const CURSOR_INTERVAL_MS = 20_000
 const ETAG_CHARACTERS = 22
-const WAITED = new ClosedError('The long poll has waited long enough')
+export const WAITED = new ClosedError('The long poll has waited long enough')
 
 type Position = Omit<Delivery, 'pages'>
 

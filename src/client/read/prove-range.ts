@@ -3,7 +3,7 @@ import { recoveryOf } from '../../chain/index.js'
 import { InvalidArgumentError, TooLargeError } from '../../base/errors.js'
 import { onlyGiven } from '../../base/undefined-options.js'
 import type { Height, Proof } from '../../chain/index.js'
-import type { ProveOptions } from '../../api/surface.js'
+import type { ProveOptions } from './read-options.js'
 
 /** the most blocks in one proof. With more, a file would hardly be smaller, and its verifiers would need more memory */
 const BLOCKS_MAX = 8_192
@@ -11,9 +11,11 @@ const BLOCKS_MAX = 8_192
 const PROOF_BYTES = 8 * 1024 * 1024
 /** the factor by which the number of blocks can change from one attempt to the next, if little is known about them */
 const STEP = 8
+/** the blocks in the first proof, if their size isn't known */
+const FIRST_BLOCKS = 64
 
 export interface ProvingStream {
-  prove(blocks: Pick<ProveOptions, 'height' | 'count' | 'producer' | 'signal'>): Promise<Proof>
+  prove(blocks: Pick<ProveOptions, 'height' | 'count' | 'producer' | 'bytesMax' | 'signal'>): Promise<Proof>
 }
 
 export interface RangeToProve {
@@ -21,7 +23,9 @@ export interface RangeToProve {
   readonly from: Height
   readonly to: Height
   /** the expected bytes of data in a block, which decide the size of the first proof */
-  readonly blockBytes: number
+  readonly blockBytes?: number
+  /** the intended bytes of blocks in a proof. Only a proof of one block has over twice as many @default 8 MiB */
+  readonly proofBytes?: number
   /** include only the data of this producer's blocks @default the data of all blocks */
   readonly producer?: Uint8Array | undefined
   readonly signal?: AbortSignal | undefined
@@ -34,15 +38,18 @@ export interface RangeToProve {
  */
 export async function* proveRange (
   stream: ProvingStream,
-  { from, to, blockBytes, producer, signal }: RangeToProve
+  { from, to, blockBytes, proofBytes, producer, signal }: RangeToProve
 ): AsyncGenerator<Proof, void, undefined> {
-  let countMax = countFor(blockBytes)
+  const countFor = (bytes: number): number =>
+    Math.max(1, Math.min(BLOCKS_MAX, Math.floor((proofBytes ?? PROOF_BYTES) / bytes)))
+  let countMax = blockBytes == null ? FIRST_BLOCKS : countFor(blockBytes)
 
   for (let height = from; height < to;) {
     const count = Math.min(countMax, to - height)
+    const bytesMax = proofBytes == null || count === 1 ? undefined : 2 * proofBytes
     let proof: Proof
     try {
-      proof = await stream.prove({ height, count, ...onlyGiven({ producer, signal }) })
+      proof = await stream.prove({ height, count, ...onlyGiven({ producer, bytesMax, signal }) })
     } catch (err) {
       if (!(err instanceof TooLargeError) || count === 1) {
         throw err
@@ -59,10 +66,6 @@ export async function* proveRange (
     height = heightAfter(proof)
     countMax = Math.min(countMax * STEP, countFor(proof.blocksBytes.length / (proof.to - proof.from)))
   }
-}
-
-function countFor (blockBytes: number): number {
-  return Math.max(1, Math.min(BLOCKS_MAX, Math.floor(PROOF_BYTES / blockBytes)))
 }
 
 /** Returns the height of the block that follows those of a proof. After a recovery's seal, it is beyond a gap. */

@@ -13,7 +13,7 @@ const HAS_TIME = 2
 /** the bytes before the value in a record that has only a value: the attributes, no key and no headers @internal */
 export const VALUE_AT = 3
 const TIME_BYTES = 6
-const TIME_END = 2 ** (8 * TIME_BYTES)
+export const TIME_END = 2 ** (8 * TIME_BYTES)
 const VARINT_BYTES_MAX = 5
 const ONE_BYTE_VARINT_MAX = 0x7f
 const ASCII_MAX = 0x7f

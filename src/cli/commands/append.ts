@@ -27,7 +27,8 @@ import { ProgressCounter } from '../output/progress-counter.js'
 import { UnfinishedError } from '../output/unfinished-error.js'
 import { UsageError } from '../syntax/usage-error.js'
 import { signOption } from '../options/authors.js'
-import { appendWithIds, FIRST_ID_LENGTH_MAX } from './append-with-ids.js'
+import { appendEach, FIRST_ID_LENGTH_MAX } from './append-each.js'
+import { jsonLineBytesMaxOf, jsonRecordMaker } from '../input/json-records.js'
 import { asStored } from '../../client/write/record-input.js'
 import { copiedRecord } from '../../client/write/copied-record.js'
 import type { AckedBatch, Client, Writer } from '../../api/surface.js'
@@ -51,6 +52,11 @@ export const command = defineCommand('append <stream> [files..]', 'append lines 
         describe: 'with --binary: read whole records, with their keys and headers, from read --binary --encoded'
       })
       .requires('encoded', 'binary')
+      .option('records', {
+        type: 'boolean',
+        describe: 'read whole records in the form of read --json, as JSON Lines or as one array'
+      })
+      .conflicts('records', 'proof')
       .option('crlf', {
         type: 'boolean',
         default: true,
@@ -105,8 +111,16 @@ export const command = defineCommand('append <stream> [files..]', 'append lines 
         "--binary can't be combined with --key-separator, --header or --tombstones: they turn lines into records"
       )
     }
+    if (given.records === true && (binary || keySeparator != null || header.length > 0 || tombstones)) {
+      throw new UsageError(
+        "--records can't be combined with --binary, --key-separator, --header or --tombstones. Put keys and headers into the records"
+      )
+    }
+    if (given.records === true && compression !== 'none') {
+      throw new UsageError("--records can't be combined with --compression")
+    }
     return async ({ client, options: { timeoutMs: deadlineMs }, terminal, output }) => {
-      const source = { files, binary, encoded: given.encoded, crlf, skip: skipLines }
+      const source = { files, binary, encoded: given.encoded, isJson: given.records, crlf, skip: skipLines }
       const records = { keySeparator, headers, tombstones, id, sign }
       const writing = { ack, compression, lingerMs, deadlineMs }
       await append(client, { name, partition, tokens, proof, ...source, ...records, ...writing }, terminal, output)
@@ -124,6 +138,8 @@ interface AppendArguments extends RecordOptions {
   readonly binary: boolean
   /** true if the binary input has encoded records, and not values */
   readonly encoded?: boolean
+  /** true if the input has whole records as JSON */
+  readonly isJson?: boolean
   /** remove the carriage return at the end of each line */
   readonly crlf: boolean
   /** lines or records to skip at the start */
@@ -167,6 +183,12 @@ async function append (client: Client, options: AppendArguments, terminal: Termi
   })
   const proving = proofFile == null ? undefined : onePartition(stream, 'A proof')
   const { settings } = stream
+  if (options.isJson === true) {
+    const input = inputOf(sources, options, jsonLineBytesMaxOf(settings), interrupt, output)
+    const toData = jsonRecordMaker(settings, options.id == null)
+    await appendEach(stream, input, { ...options, toData }, terminal, output)
+    return
+  }
   if (options.encoded === true) {
     checkEncoded(settings)
   } else if (options.binary && settings.compact != null) {
@@ -179,7 +201,7 @@ async function append (client: Client, options: AppendArguments, terminal: Termi
   const toData = options.encoded === true ? fromEncoded : recordMaker(settings, options)
   const input = inputOf(sources, options, recordBytesMaxOf(settings), interrupt, output)
   if (options.id != null) {
-    await appendWithIds(stream, input, { ...options, id: options.id, toData }, interrupt, output)
+    await appendEach(stream, input, { ...options, toData }, terminal, output)
     noteEmptyLines(input, output)
     return
   }
@@ -259,6 +281,7 @@ function inputOf (
   return new BlockInput(sources, {
     binary: options.binary,
     crlf: options.crlf,
+    isJson: options.isJson,
     skip: options.skip,
     recordBytesMax,
     interrupt,

@@ -7,6 +7,7 @@ import { onAbort } from '../../base/abort.js'
 import { systemClock } from '../../base/clock.js'
 import { toLines, toRecords } from '../../api/surface.js'
 import { InvalidArgumentError } from '../../base/errors.js'
+import { ArrayAsLines } from '../../base/json/array-as-lines.js'
 import { inUtf8 } from '../../base/saved-text.js'
 import type { Readable } from 'node:stream'
 import type { Terminal } from '../output/terminal.js'
@@ -35,6 +36,8 @@ export interface InputOptions {
   readonly binary: boolean
   /** remove the carriage return at the end of each line */
   readonly crlf: boolean
+  /** take the elements of a source that is a JSON array for its lines @default false */
+  readonly isJson?: boolean
   /** leave lines in UTF-16 as they are, and keep a byte order mark @default false */
   readonly isRaw?: boolean
   /** number of lines or records to skip at the start of the whole input */
@@ -49,6 +52,7 @@ export interface InputOptions {
 /** A line or record of the input. */
 export interface InputPlace {
   readonly source: string
+  readonly unit: 'line' | 'record'
   /** its number in its source, from 1 */
   readonly number: number
 }
@@ -155,7 +159,7 @@ export class BlockInput {
   readonly #sources: readonly Source[]
   readonly #options: InputOptions
   /** the sources read so far, each with its number of lines or records */
-  readonly #begun: Array<{ readonly source: string, count: number }> = []
+  readonly #begun: Array<{ readonly source: string, readonly array: ArrayAsLines | undefined, count: number }> = []
 
   constructor (sources: readonly Source[], options: InputOptions) {
     this.#sources = sources
@@ -182,11 +186,12 @@ export class BlockInput {
    * blocks before that
    */
   async *blocks (): AsyncGenerator<Uint8Array[], void, undefined> {
-    const { binary, crlf, recordBytesMax } = this.#options
+    const { binary, crlf, isJson = false, recordBytesMax } = this.#options
     let skip = this.#options.skip
 
     for (const source of this.#sources) {
-      const begun = { source: source.name, count: 0 }
+      const array = isJson ? new ArrayAsLines() : undefined
+      const begun = { source: source.name, array, count: 0 }
       const onSkipped = (count: number): void => {
         begun.count += count
         skip -= count
@@ -195,7 +200,8 @@ export class BlockInput {
       const cut = binary
         ? toRecords(recordBytesMax, { skip, onSkipped })
         : toLines(recordBytesMax, { skip, crlf, onSkipped })
-      for await (const blocks of pipe(this.#finishedPartOf(source), cut)) {
+      const chunks = this.#finishedPartOf(source)
+      for await (const blocks of pipe(array?.convert(chunks, source.name) ?? chunks, cut)) {
         begun.count += blocks.length
         this.taken += blocks.length
         this.takenBytes += blocks.reduce((sum, { length }) => sum + length, 0)
@@ -215,9 +221,10 @@ export class BlockInput {
   /** Returns the position of the block number `count`, from 1; undefined if there is none. */
   placeOf (count: number): InputPlace | undefined {
     let number = this.#options.skip + count
-    for (const { source, count: inSource } of this.#begun) {
+    for (const { source, array, count: inSource } of this.#begun) {
       if (number <= inSource) {
-        return number === 0 ? undefined : { source, number }
+        const unit = this.#options.binary || array?.isArray === true ? 'record' : 'line'
+        return number === 0 ? undefined : { source, unit, number }
       }
       number -= inSource
     }

@@ -1,10 +1,10 @@
 import { expect } from 'chai'
 import * as fc from 'fast-check'
 import { InvalidArgumentError } from '../../../src/base/errors.js'
-import { decodeEnvelope } from '../../../src/features/http-api/format/envelope.js'
+import { recordOfJson } from '../../../src/client/write/record-of-json.js'
 import { dataLinesOf } from '../../../src/features/http-api/format/event-data.js'
-import { isArray, partsOf } from '../../../src/features/http-api/format/json-parts.js'
-import { isJson, measureJson } from '../../../src/features/http-api/format/json-scanner.js'
+import { isArray, partsOf } from '../../../src/base/json/json-parts.js'
+import { isJson, measureJson } from '../../../src/base/json/json-scanner.js'
 import { formatOffset } from '../../../src/features/http-api/format/offset.js'
 import { parseOffset } from '../../../src/features/http-api/format/parse-offset.js'
 import { withOffset } from '../../../src/features/http-api/format/query-time.js'
@@ -130,7 +130,7 @@ describe('the envelope of a record', () => {
     }
     for (const headers of ['{"a":"b","c":null}', '[["a","b"],["c",null]]']) {
       const text = `{"height":7,"key":{"base64":"/w=="},"headers":${headers},"json": {"n": 1.10} }`
-      expect(decodeEnvelope(Buffer.from(text))).to.deep.equal(expected)
+      expect(recordOfJson(Buffer.from(text))).to.deep.equal(expected)
     }
   })
 
@@ -138,7 +138,7 @@ describe('the envelope of a record', () => {
     const pairs = Array.from({ length: 1_001 }, (_, index) => [`h${index}`, { base64: '/w==' }] as const)
     for (const form of [Array.from, Object.fromEntries] as Array<(given: typeof pairs) => unknown>) {
       const decode = (given: typeof pairs): unknown =>
-        decodeEnvelope(Buffer.from(JSON.stringify({ json: 1, headers: form(given) }))).headers
+        recordOfJson(Buffer.from(JSON.stringify({ json: 1, headers: form(given) }))).headers
 
       expect(decode(pairs.slice(1))).to.have.length(1_000)
       expect(() => decode(pairs)).to.throw(InvalidArgumentError, 'more than 1000 headers')
@@ -164,7 +164,7 @@ describe('the envelope of a record', () => {
       '{"headers":{"a":1},"json":1}'
     ]
     for (const text of invalid) {
-      expect(() => decodeEnvelope(Buffer.from(text)), text).to.throw(InvalidArgumentError)
+      expect(() => recordOfJson(Buffer.from(text)), text).to.throw(InvalidArgumentError)
     }
   })
 })

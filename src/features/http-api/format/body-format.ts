@@ -1,11 +1,11 @@
 /** Turns records into the bodies of responses, and into server-sent events. */
 import { isAscii, isUtf8 } from 'node:buffer'
+import { isJson } from '../../../base/json/json-scanner.js'
 import { concat } from '../../../chain/index.js'
 import { isTextType, JSON_TYPE } from '../../../chain/records/media-type.js'
 import { hasOnlyState } from '../keys/key-state.js'
 import { bufferOf, encodeEnvelope } from './envelope.js'
 import { dataLinesOf } from './event-data.js'
-import { isJson } from './json-scanner.js'
 import type { Settings } from '../../../chain/index.js'
 import type { StreamRecord } from '../../../client/read/stream-record.js'
 

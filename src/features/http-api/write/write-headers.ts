@@ -4,7 +4,7 @@ import { hash } from 'node:crypto'
 import { MIMEType } from 'node:util'
 import { InvalidArgumentError } from '../../../base/errors.js'
 import { shown } from '../../../base/options.js'
-import { isMediaType } from '../../../chain/records/media-type.js'
+import { isMediaType, JSON_TYPE } from '../../../chain/records/media-type.js'
 import { ID_LENGTH_MAX } from '../../../client/write/write-options.js'
 import { headerOf } from '../call.js'
 import { isExpiryTime } from '../format/expiry-time.js'
@@ -16,6 +16,8 @@ import type { Call } from '../call.js'
 const STREAM_SEQ_BYTES_MAX = 256
 /** A hash with this many characters has 132 bits. */
 const HASH_CHARACTERS = 22
+/** Whole records may come as JSON Lines, which has no registered media type. These are the usual ones. */
+const LINES_TYPES = ['application/jsonl', 'application/x-ndjson']
 const TTL = /^(?:0|[1-9]\d{0,9})$/
 
 export interface ProducerHeaders {
@@ -97,8 +99,9 @@ function contentTypeIn (call: Call): Pick<WriteHeaders, 'mediaType' | 'charset'>
     throw new InvalidArgumentError(`The Content-Type ${shown(given)} is not a media type, such as application/json`)
   }
   const parameters = given!.includes(';') ? new MIMEType(given!.replace(/^[^;]*/, () => type)).params : undefined
+  const mediaType = call.hasEnvelopes && LINES_TYPES.includes(type) ? JSON_TYPE : type
 
-  return { mediaType: type, charset: parameters?.get('charset') ?? undefined }
+  return { mediaType, charset: parameters?.get('charset') ?? undefined }
 }
 
 function idOf (call: Call): string | undefined {

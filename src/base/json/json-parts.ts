@@ -1,7 +1,7 @@
 /** Splits JSON without changing its bytes. Parsing and printing it would round large numbers. */
 import { isWhitespace } from './json-scanner.js'
 
-const [QUOTE, BACKSLASH, COMMA, COLON] = Buffer.from('"\\,:')
+const [QUOTE, BACKSLASH, COMMA, COLON, LINE_FEED] = Buffer.from('"\\,:\n')
 const [OPEN_ARRAY, CLOSE_ARRAY, OPEN_OBJECT, CLOSE_OBJECT] = Buffer.from('[]{}')
 
 /** Returns true if the bytes begin like an array. */
@@ -33,6 +33,18 @@ export function* partsOf (container: Buffer): Generator<Buffer, void, undefined>
     const end = endOfPart(inner, start, closing === CLOSE_OBJECT)
     yield trimmed(inner.subarray(start, end))
     start = end + 1
+  }
+}
+
+/** Yields the lines of JSON Lines that aren't blank. They aren't checked. */
+export function* linesOf (text: Buffer): Generator<Buffer, void, undefined> {
+  for (let start = 0; start < text.length; start++) {
+    if (!isWhitespace(text[start])) {
+      const found = text.indexOf(LINE_FEED!, start)
+      const end = found === -1 ? text.length : found
+      yield text.subarray(start, end)
+      start = end
+    }
   }
 }
 

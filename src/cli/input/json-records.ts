@@ -1,0 +1,63 @@
+/** The input of `append --records`: whole records in the JSON form that `read --json` prints. */
+import { InvalidArgumentError, TooLargeError } from '../../base/errors.js'
+import { isWhitespace, measureJson } from '../../base/json/json-scanner.js'
+import { encodeRecord } from '../../chain/index.js'
+import { checkRecordKey, recordRulesOf } from '../../chain/records/record-frame.js'
+import { copiedHeaders } from '../../client/write/copied-record.js'
+import { recordBytesMaxOf } from '../../client/write/frame-size.js'
+import { recordOfJson } from '../../client/write/record-of-json.js'
+import type { RecordParts, Settings } from '../../chain/index.js'
+
+/** JSON writes a control character as six characters, such as `\u0000`. */
+const ESCAPED_BYTES = 6
+/** the room for the names of a record's fields, its token and so on, in bytes */
+const FIELDS_BYTES = 64 * 1024
+
+/** Returns the most bytes that a line with a record of this stream can need. */
+export function jsonLineBytesMaxOf (settings: Settings): number {
+  return ESCAPED_BYTES * recordBytesMaxOf(settings) + FIELDS_BYTES
+}
+
+/**
+ * Returns the function that converts a line to a block, or to undefined if the line is blank. It refuses all that the
+ * stream would refuse of a single record, because later lines would be on their way by then.
+ *
+ * @param keepsId - false if the records get new ids
+ */
+export function jsonRecordMaker (settings: Settings, keepsId: boolean): (line: Uint8Array) => Uint8Array | undefined {
+  const bytesMax = recordBytesMaxOf(settings)
+  const { isCompacted } = recordRulesOf(settings)
+
+  return line => {
+    if (line.every(isWhitespace)) {
+      return undefined
+    }
+    if (measureJson(line) == null) {
+      throw new InvalidArgumentError(
+        'it is not valid JSON in UTF-8. Write each record on one line, as jq -c does, or put all records into one array'
+      )
+    }
+    const parts = recordOfJson(Buffer.from(line.buffer, line.byteOffset, line.length))
+    const data = settings.content === 'records'
+      ? encodeRecord({ ...parts, headers: copiedHeaders(parts.headers, { keepsId }) })
+      : onlyValueOf(parts, settings.name)
+    if (isCompacted) {
+      checkRecordKey(data, { isCompacted })
+    }
+    if (data.length > bytesMax) {
+      throw new TooLargeError('The record', data.length, bytesMax)
+    }
+
+    return data
+  }
+}
+
+function onlyValueOf ({ key, headers, value, time }: RecordParts, name: string): Uint8Array {
+  if (key != null || headers.length > 0 || value == null || time != null) {
+    throw new InvalidArgumentError(
+      `${name} holds plain bytes, so it has no keys, headers, tombstones or times. Create a stream without --content bytes`
+    )
+  }
+
+  return value
+}

@@ -709,7 +709,8 @@ export class CoreStream<T = unknown, In = InputOf<T>> {
 
   /**
    * Like `erase`, for all records that currently have this key, in all partitions. Without a key index, it reads the
-   * whole stream to find them. If there is no such record, it returns an erasure with 0 records.
+   * whole stream to find them. If there is no such record, it returns an erasure with 0 records. If it writes a
+   * tombstone, the result also has the tombstone's later erasure.
    *
    * The search can't see records that were trimmed, compacted or cut off. So the erasure is only done once the nodes,
    * the archive and the backups have deleted all of those, whatever their keys are.

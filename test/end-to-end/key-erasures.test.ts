@@ -1,6 +1,7 @@
 /** The erasure of a key must find every record of that key, also while the key is written or its master is down. */
 import { expect } from 'chai'
 import { collect } from '../client/support.js'
+import { erasedInCluster } from '../cluster/erasure-reports.js'
 import { runCommand } from '../cluster/run-command.js'
 import { VirtualCluster } from '../cluster/virtual-cluster.js'
 import type { Client, Stream } from '../../src/api/surface.js'
@@ -37,7 +38,7 @@ describe('the erasure of a key', () => {
       const writing = writeUntilDeleted(await (await cluster.operator()).openStream('chats'), height)
       await erase(stream)
       await writing
-      await stream.erasures.gone()
+      await erasedInCluster(stream)
 
       expect((await collect(stream.stream({ key: 'ada' }))).map(record => record.text())).to.deep.equal([''])
       expect(cluster.filesWith('secret')).to.deep.equal([])
@@ -64,6 +65,7 @@ describe('the erasure of a key', () => {
       await cluster.startNode(node)
     }
 
-    expect((await erasing).map(({ records }) => records)).to.deep.equal([1])
+    // The second erasure is that of the tombstone.
+    expect((await erasing).map(({ records }) => records)).to.deep.equal([1, 1])
   })
 })

@@ -9,6 +9,7 @@ import { failover } from './failover.js'
 import { groups } from './groups.js'
 import { http } from './http.js'
 import { ids } from './ids.js'
+import { importing } from './import.js'
 import { signatures } from './signatures.js'
 import { kafka } from './kafka.js'
 import { keys } from './keys.js'
@@ -35,6 +36,7 @@ export const CASES: readonly BenchCase[] = [
   catchUp,
   http,
   ids,
+  importing,
   signatures,
   compaction,
   transactions,

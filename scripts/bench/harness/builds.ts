@@ -14,6 +14,8 @@ export interface RunningBuild {
   readonly subject: string
   /** what a client process needs. `folder` has the cluster's file, the operator's key and the nodes' data */
   readonly target: BuildTarget & { readonly folder: string }
+  /** the processes of the nodes */
+  readonly pids: readonly number[]
   /** the options of Node.js for all processes */
   readonly execArgv: string[]
 }
@@ -42,8 +44,8 @@ export async function withBuilds (
         const folder = await mkdtemp(join(tmpdir(), 'catenary-bench-'))
         stopLater({ stop: async () => await rm(folder, { recursive: true, maxRetries: 5 }) })
         const archive = ['--archive', join(folder, 'archive')]
-        const { target } = stopLater(await catenaryServers(folder, resolve(checkout), execArgv, archive))
-        builds.push({ subject, target: { ...target, folder }, execArgv })
+        const { target, pids } = stopLater(await catenaryServers(folder, resolve(checkout), execArgv, archive))
+        builds.push({ subject, target: { ...target, folder }, pids, execArgv })
       }
     }
     await use(builds, stopLater)

@@ -437,7 +437,12 @@ function isText (bytes: Uint8Array, from: number, to: number): boolean {
 }
 
 function timeBytes (time: number): Uint8Array {
-  return Uint8Array.from({ length: TIME_BYTES }, (_, index) => Math.floor(time / 0x100 ** index))
+  const bytes = new Uint8Array(TIME_BYTES)
+  for (let index = 0, rest = time; index < TIME_BYTES; index++, rest = Math.floor(rest / 0x100)) {
+    bytes[index] = rest
+  }
+
+  return bytes
 }
 
 function lengthAndBytes (bytes: Uint8Array | undefined): Uint8Array[] {

@@ -3,7 +3,6 @@ import { InvalidArgumentError } from '../../base/errors.js'
 import { isArray, isObject, partsOf } from '../../base/json/json-parts.js'
 import { measureJson } from '../../base/json/json-scanner.js'
 import { shown } from '../../base/options.js'
-import { parseTime } from '../../base/times.js'
 import { TIME_END } from '../../chain/records/records.js'
 import type { RecordHeader, RecordParts } from '../../chain/index.js'
 
@@ -14,8 +13,6 @@ const FIELD_VALUES_MAX = 1 + 4 * HEADERS_MAX
 /** A writer may send back what a read has returned about a record's origin, and it is ignored. */
 const ORIGIN_FIELDS = ['partition', 'height', 'token', 'time', 'author']
 const FIELDS = ['key', 'headers', 'json', 'value', 'tombstone', 'recordTime', ...ORIGIN_FIELDS]
-/** the end of a time that has an offset. Databases leave out its minutes or its colon */
-const WITH_OFFSET = /^(.*\d:\d\d(?:\.\d+)?)(?:Z|([+-]\d\d):?(\d\d)?)$/i
 
 /** Returns a record whose value keeps the bytes of its JSON. @param bytes - valid JSON @throws {InvalidArgumentError} */
 export function recordOfJson (bytes: Buffer): RecordParts {
@@ -43,22 +40,24 @@ export function recordOfJson (bytes: Buffer): RecordParts {
 
 /** Returns milliseconds since 1970. A time without an offset is refused, because its zone would be a guess. */
 function ownTimeOf (field: unknown): number {
-  const [, local, hours = '+00', minutes = '00'] = typeof field === 'string' ? WITH_OFFSET.exec(field) ?? [] : []
-  let time = field
-  try {
-    time = local == null ? field : parseTime(`${local}${hours}:${minutes}`)?.getTime()
-  } catch (err) {
-    throw new InvalidArgumentError(`its recordTime has an ${(err as Error).message}`, { cause: err })
-  }
+  const time = typeof field === 'string' ? millisecondsOf(field) : field
   if (typeof time !== 'number' || !Number.isInteger(time) || time < 0 || time >= TIME_END) {
     throw new InvalidArgumentError(
       `its recordTime is ${
         shown(field)
-      }, and must be a time with an offset, such as "2019-01-01T00:00:00Z", or whole milliseconds since 1970`
+      }, and must be a valid time with an offset, such as "2019-01-01T00:00:00Z", or whole milliseconds since 1970`
     )
   }
 
   return time
+}
+
+function millisecondsOf (time: string): number | undefined {
+  try {
+    return Temporal.Instant.from(time).epochMilliseconds
+  } catch {
+    return undefined
+  }
 }
 
 /** Returns the bytes of each field's value. */
@@ -71,7 +70,7 @@ function fieldsOf (object: Buffer): Map<string, Buffer> {
       name = undefined
       continue
     }
-    name = JSON.parse(part.toString()) as string
+    name = nameOf(part)
     if (!FIELDS.includes(name)) {
       throw new InvalidArgumentError(`it has the unknown field ${shown(name)}. Put your data into the field "json"`)
     }
@@ -83,9 +82,23 @@ function fieldsOf (object: Buffer): Map<string, Buffer> {
   return fields
 }
 
+/** Comparing a few bytes is several times as fast as parsing them, which only a name with escapes needs. */
+function nameOf (quoted: Buffer): string {
+  const isSame = (name: string): boolean => {
+    let at = 0
+    while (at < name.length && name.charCodeAt(at) === quoted[at + 1]) {
+      at++
+    }
+    return at === name.length && quoted.length === at + 2
+  }
+
+  return FIELDS.find(isSame) ?? JSON.parse(quoted.toString()) as string
+}
+
 /** @throws {InvalidArgumentError} if a record has too many headers, in a list or in an object */
 function checkHeaderCount (headers: Buffer | undefined): void {
-  if (headers == null || !(isArray(headers) || isObject(headers))) {
+  // Each header takes at least a byte.
+  if (headers == null || headers.length <= HEADERS_MAX || !(isArray(headers) || isObject(headers))) {
     return
   }
   const partsMax = isObject(headers) ? 2 * HEADERS_MAX : HEADERS_MAX
@@ -99,7 +112,7 @@ function parseField (field: Buffer | undefined, name: string): unknown {
   if (field == null) {
     return null
   }
-  if (measureJson(field)!.values > FIELD_VALUES_MAX) {
+  if (field.length > FIELD_VALUES_MAX && measureJson(field)!.values > FIELD_VALUES_MAX) {
     throw new InvalidArgumentError(
       `its field ${shown(name)} has arrays or objects in place of text. Put such data into the field "json"`
     )

@@ -55,6 +55,26 @@ describe('the commands on a recovered stream', () => {
     expect(await shell.run(`${verify} --recovery yesterday`)).to.include({ code: 2 })
   })
 
+  it('verify proofs with the peer id of the key that has signed their recovery, and print what it has lost', async () => {
+    const key = shell.cluster.node(0).peerId
+    const prove = async (file: string, what: string): Promise<void> =>
+      await writeFile(join(shell.cwd, file), (await shell.run(`prove orders ${what} --trust-key ${key}`)).stdout)
+    await prove('kept.json', '0')
+    await prove('lost.json', '1')
+    const { id, resumeAt } = await recover(key)
+    await prove('all.proofs', '--from start')
+    const verify = async (files: string, accepted = key): ReturnType<FakeShell['run']> =>
+      await shell.run(`verify-proof ${files} --stream ${log.stream} --recovery-key ${accepted}`)
+
+    for (const files of ['all.proofs', 'kept.json all.proofs']) {
+      expect(await verify(files)).to.include({ code: 0 })
+        .and.have.property('stdout').that.includes(`recovery  ${id}: cut at height 1, continued at ${resumeAt}`)
+    }
+    expect(await verify('lost.json all.proofs')).to.include({ code: 1 })
+    expect(await verify('all.proofs', RECOVERY_KEY)).to.include({ code: 1 })
+    expect(await verify('all.proofs', 'operator.key')).to.include({ code: 2 })
+  })
+
   it('continue a published log with the id, and count its lost entries', async () => {
     const publish = 'publish orders public --origin example.com/orders --once'
     await shell.run(publish)
@@ -63,7 +83,7 @@ describe('the commands on a recovered stream', () => {
     expect(await shell.run(publish)).to.include({ code: 1 })
     expect(await shell.run(`${publish} --recovery ${id}`)).to.include({ code: 0 })
     expect((await shell.run('stream verify orders --log public')).stdout).to.include(
-      '1 record in it could not be compared'
+      '1 entry in it could not be compared'
     )
   })
 

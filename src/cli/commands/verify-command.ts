@@ -270,10 +270,14 @@ async function verifyPublished (
     result,
     [
       `verified the log ${result.origin}: it has the hashes of the first ${
-        formatCount(result.size, 'record')
+        formatCount(result.size, 'entry', 'entries')
       } of ${stream.name}${result.from > 0 ? `, of which ${result.from} were trimmed and could not be compared` : ''}`,
       ...result.lost > 0
-        ? [`${formatCount(result.lost, 'record')} in it could not be compared, because a recovery has cut them off`]
+        ? [
+          `${
+            formatCount(result.lost, 'entry', 'entries')
+          } in it could not be compared, because a recovery has cut them off`
+        ]
         : [],
       ...result.unexplainedFrom == null ? [] : [
         `not checked: whether the records from height ${result.unexplainedFrom} on were rewritten. The log declares their entries lost, although the stream's recovery has cut at a greater height`

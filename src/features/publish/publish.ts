@@ -289,7 +289,9 @@ async function extend (
   const from = heightAfter(logged, builder.size)
   if (added.length === 0 && from > end) {
     throw new InvalidLogError(
-      `it has ${formatCount(from, 'record')}, and stream ${stream.id} has ${end}. It belongs to another stream`
+      `it has ${
+        formatCount(from, 'entry', 'entries')
+      }, and stream ${stream.id} has ${end}. It belongs to another stream`
     )
   }
 

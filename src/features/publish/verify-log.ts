@@ -70,7 +70,9 @@ export async function verifyLog (handle: StreamHandle, options: LogOptions): Pro
       onFull
     })
     if (builder.size < span.index + span.to - span.from) {
-      throw new InvalidLogError(`it has ${formatCount(size, 'record')}, and stream ${stream.id} has ${builder.size}`)
+      throw new InvalidLogError(
+        `it has ${formatCount(size, 'entry', 'entries')}, and stream ${stream.id} has ${builder.size}`
+      )
     }
   }
   await addStored(builder, read, { until: size, size, onFull })

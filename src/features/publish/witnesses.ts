@@ -61,7 +61,9 @@ export async function cosign ({ witnesses, isMet }: Policy, request: Request): P
   if (!isMet(signed)) {
     throw new WitnessError(
       [...signed].join(', '),
-      `too few have signed the checkpoint with ${formatCount(checkpoint.size, 'record')}, so the previous one is kept`
+      `too few have signed the checkpoint with ${
+        formatCount(checkpoint.size, 'entry', 'entries')
+      }, so the previous one is kept`
     )
   }
 
@@ -91,7 +93,7 @@ async function askWitness (witness: Witness, { checkpoint, tree, known, signal }
       throw new WitnessError(
         witness.name,
         `it has signed a checkpoint with ${
-          formatCount(size, 'record')
+          formatCount(size, 'entry', 'entries')
         }, and this log has ${checkpoint.size}. Either an old copy of the log is in use, or someone else has its private key`
       )
     }

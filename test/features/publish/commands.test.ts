@@ -27,7 +27,7 @@ describe('the commands for published logs', () => {
       )
       expect(await shell.run('publish orders public --origin example.com/orders --once')).to.include({
         code: 0,
-        stderr: 'published 300 records of orders\n'
+        stderr: 'published 300 entries of orders: its records and seals\n'
       })
       expect(await shell.run('prove orders 256 --log public --out order.txt')).to.include({ code: 0, stdout: '' })
 
@@ -49,7 +49,7 @@ describe('the commands for published logs', () => {
     await shell.run('append orders', 'three\n')
 
     expect(await shell.run('stream verify orders --log public')).to.include({ code: 0 }).and.to.have.property('stdout')
-      .that.contains('first 2 records')
+      .that.contains('first 2 entries')
     expect(await shell.run('stream verify other --log public')).to.include({ code: 1 }).and.to.have.property('stderr')
       .that.matches(/InvalidLog/)
     expect(await shell.run('stream verify other --log nowhere')).to.include({ code: 1 }).and.to.have.property('stderr')

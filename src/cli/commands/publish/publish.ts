@@ -68,7 +68,7 @@ export const command = defineCommand(
             once,
             signal,
             onCheckpoint: ({ size }) => {
-              output.note(`published ${formatCount(size, 'record')} of ${name}`)
+              output.note(`published ${formatCount(size, 'entry', 'entries')} of ${name}: its records and seals`)
             },
             onFailure: err => {
               output.note(err.message)

@@ -438,8 +438,10 @@ function isText (bytes: Uint8Array, from: number, to: number): boolean {
 
 function timeBytes (time: number): Uint8Array {
   const bytes = new Uint8Array(TIME_BYTES)
-  for (let index = 0, rest = time; index < TIME_BYTES; index++, rest = Math.floor(rest / 0x100)) {
+  let rest = time
+  for (let index = 0; index < TIME_BYTES; index++) {
     bytes[index] = rest
+    rest = Math.floor(rest / 0x100)
   }
 
   return bytes

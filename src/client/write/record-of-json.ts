@@ -14,7 +14,12 @@ const FIELD_VALUES_MAX = 1 + 4 * HEADERS_MAX
 const ORIGIN_FIELDS = ['partition', 'height', 'token', 'time', 'author']
 const FIELDS = ['key', 'headers', 'json', 'value', 'tombstone', 'recordTime', ...ORIGIN_FIELDS]
 
-/** Returns a record whose value keeps the bytes of its JSON. @param bytes - valid JSON @throws {InvalidArgumentError} */
+/**
+ * Returns a record whose value keeps the bytes of its JSON.
+ *
+ * @param bytes - valid JSON
+ * @throws {InvalidArgumentError} naming the invalid field
+ */
 export function recordOfJson (bytes: Buffer): RecordParts {
   if (!isObject(bytes)) {
     throw new InvalidArgumentError('it must be an object, such as {"key": "ada", "json": {"item": "book"}}')

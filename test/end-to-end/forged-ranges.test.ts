@@ -83,9 +83,11 @@ describe('a forged range', () => {
     await expectUnrelated([beforeCut, await stream.proof(2, end), await stream.proof(resumeAt, resumeAt + 1)], id)
   })
 
-  it("passes if the auditor's hash follows the range of its last proof", async () => {
-    expect((await verify('kept range', [await stream.proof(0, 1), await stream.proof(1, 2)])).stdout)
-      .to.contain('same history below height 2\n')
+  it("fails if it ends early, although the auditor's hash follows the range of its last proof", async () => {
+    const proofs = [await stream.proof(0, 1), await stream.proof(1, 2)]
+
+    expect((await verify('kept range', proofs)).stderr).to.contain('range lacks the records of kept from height 2 on')
+    expect((await verify('range kept', proofs)).stdout).to.contain('same history below height 2\n')
   })
 
   it("fails if it continues the auditor's hash at a later height, without a recovery", async () => {

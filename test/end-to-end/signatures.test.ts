@@ -14,6 +14,7 @@ import { probeFrame } from '../../src/client/write/probe-frame.js'
 import { appendFrame, SequenceWriter } from '../../src/client/write/sequence-writer.js'
 import { KAFKA } from '../../src/features/kafka/wire/errors.js'
 import { signerOf } from '../../src/transport/keys.js'
+import { erasedInCluster } from '../cluster/erasure-reports.js'
 import { collect } from '../client/support.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { VirtualCluster } from '../cluster/virtual-cluster.js'
@@ -192,7 +193,7 @@ describe('signed records', () => {
     const { text } = signatureOfRecord((await stream.fetch(token)).data)!
     expect(cluster.filesWith(text)).to.not.deep.equal([])
     await stream.eraseKey('ada', { delayMs: 0 })
-    await stream.erasures.gone()
+    await erasedInCluster(stream)
 
     expect(cluster.filesWith(text)).to.deep.equal([])
     expect(await signedValuesOf(stream)).to.deep.equal(['kept', ''])

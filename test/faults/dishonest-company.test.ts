@@ -344,7 +344,7 @@ describe('a dishonest company', () => {
 
       await expectAudit('honest', await whole('honest', ` --until ${height}`), {
         python: LACKS_TOKEN,
-        compared: [0, new RegExp(`not checked: whether the history was rewritten from height ${height} on`)]
+        compared: [1, new RegExp(`today.proofs lacks the records of kept.json from height ${height} on`)]
       })
     })
 

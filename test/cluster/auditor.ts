@@ -9,7 +9,8 @@ const OUTPUT_BYTES_MAX = 256 * 1024 * 1024
 export interface AuditedRecord {
   readonly height: number
   readonly key?: string | null
-  readonly value?: string | null
+  readonly json?: unknown
+  readonly value?: string
   readonly erased?: true
 }
 

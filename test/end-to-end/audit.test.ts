@@ -54,7 +54,7 @@ describe('the audit of a range', () => {
   const audited = (file: string, id: string, has: readonly string[], ...more: string[]): Array<number | 'erased'> => {
     const { code, records, report } = audit(python, file, id, has, ...more)
     expect(code, report.join('\n')).to.equal(0)
-    return records.map(({ value, erased }) => erased === true ? 'erased' : parseInt(value!, 10))
+    return records.map(({ json, value, erased }) => erased === true ? 'erased' : parseInt(value ?? String(json), 10))
   }
 
   before(async function () {

@@ -1,4 +1,4 @@
-/** Proofs in other languages: the verifiers among the examples, and the proofs that Kafka's clients get. */
+/** Proofs in other languages: the verifiers in Python and Go, and the proofs that Kafka's clients get. */
 import { execFile, spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { mkdtemp, rm } from 'node:fs/promises'
@@ -24,19 +24,32 @@ import type { Proof } from '../../src/chain/index.js'
 import type { ProofVector } from '../chain/proof-vectors.js'
 
 const FOLDER = dirname(VECTORS_FILE)
-/** Answers all vectors in one process. */
-const ANSWER_IN_PYTHON = `
-import json
-from verify import InvalidProof, to_json, verify_blocks
-def answer(vector):
-    try:
-        return to_json(verify_blocks(vector['proof'], vector['stream'], vector['recoveries']))
-    except InvalidProof:
-        return 'invalid'
-print(json.dumps([answer(vector) for vector in json.load(open('vectors.json', encoding='utf-8'))]))`
+const GO_MODULE = join(FOLDER, '../../clients/go')
 
 async function run (program: string, ...args: string[]): Promise<string> {
   return (await promisify(execFile)(program, args, { cwd: FOLDER })).stdout
+}
+
+/** Returns what a verifier prints for a vector, in the form of `expected`. */
+function answerOf (vector: ProofVector, program: string, ...args: string[]): unknown {
+  const { stream, recoveries, recoveryKeys, has, proof: input, expected } = vector
+  const given = [
+    ...recoveries.flatMap(id => has == null ? [id] : ['--recovery', id]),
+    ...recoveryKeys.flatMap(key => ['--recovery-key', key]),
+    ...has?.flatMap(token => ['--has', token]) ?? []
+  ]
+  const options = { cwd: FOLDER, input, encoding: 'utf8' } as const
+  const { status, stdout, stderr } = spawnSync(program, [...args, stream, ...given], options)
+  if (status !== 0 || expected === 'invalid') {
+    return status === 1 && /^The (proof|file) is invalid: /.test(stderr) ? 'invalid' : `${status} ${stderr}`
+  }
+  const lines = stdout.split('\n').filter(line => line !== '' && !line.endsWith(',"erased":true}'))
+  const isArray = has == null && stdout === `[${expected.records.join()}]\n`
+
+  return {
+    records: isArray ? expected.records : lines,
+    recoveries: stderr.split('\n').filter(line => line.startsWith('recovery  '))
+  }
 }
 
 /** Checks what a verifier prints about a proof that leaves out records, one without its seals, and two proofs. */
@@ -82,31 +95,23 @@ describe('the test vectors of proofs', () => {
     expectAnswers(await Promise.all(vectors.map(answerTo)))
   })
 
-  it('get them from the example in Python', async function () {
+  it('get them from the programs in Python, which say what a proof lacks', async function () {
     const python = pythonWith(this, 'cryptography')
 
-    expectAnswers(JSON.parse(await run(python, '-B', '-c', ANSWER_IN_PYTHON)) as unknown[])
-  })
-
-  it('make the example in Python say what a proof lacks, or why it needs another program', async function () {
-    const python = pythonWith(this, 'cryptography')
-
+    expectAnswers(vectors.map(vector => answerOf(vector, python, '-B', vector.has == null ? 'verify.py' : 'audit.py')))
     await expectSummaries(python, '-B', 'verify.py')
     await expectJoinedIds(python, '-B', 'verify.py')
   })
 
-  it('get them from the example in Go', async function () {
+  it('get them from the command in Go, which says what a proof lacks', async function () {
     needs(this, 'Go')
     const folder = await mkdtemp(join(tmpdir(), 'catenary-verify-'))
     try {
       const program = join(folder, 'verify.exe')
-      await run('go', 'build', '-o', program, 'verify.go')
-      expectAnswers(vectors.map(({ stream, recoveries, proof }) => {
-        const { status, stdout } = spawnSync(program, [stream, ...recoveries], { input: proof, encoding: 'utf8' })
-        return status === 1 ? 'invalid' : JSON.parse(stdout) as unknown
-      }))
-      await expectSummaries(program)
-      await expectJoinedIds(program)
+      await run('go', 'build', '-C', GO_MODULE, '-o', program, './cmd/catenary-verify')
+      expectAnswers(vectors.map(vector => answerOf(vector, program, vector.has == null ? 'proof' : 'audit')))
+      await expectSummaries(program, 'proof')
+      await expectJoinedIds(program, 'proof')
     } finally {
       await rm(folder, { recursive: true })
     }

@@ -13,17 +13,16 @@ import {
   fillFrame,
   firstSegment,
   FrameBuilder,
-  parseToken,
-  sha256
+  parseToken
 } from '../../src/chain/index.js'
 import { systemClock } from '../../src/base/clock.js'
-import { LENGTH_ERASED, LENGTH_LEFT_OUT, saltBytesOf } from '../../src/chain/frames/frame-layout.js'
-import { PROVEN } from '../../src/chain/proofs/proof-blocks.js'
+import { LENGTH_ERASED, LENGTH_LEFT_OUT } from '../../src/chain/frames/frame-layout.js'
 import { SegmentFooter } from '../../src/features/archive/store/footer.pb.js'
 import { ObjectEnding, verifiedFramesOf } from '../../src/features/archive/store/object-format.js'
 import { encodeSegmentHeader } from '../../src/storage/segments/segment-header.js'
 import { KEY_FILE, loadKey, OPERATOR_KEY_FILE } from '../../src/transport/keys.js'
 import { rootOf, sign } from '../chain/examples.js'
+import { stripped } from '../chain/forged-proofs.js'
 import { runOf } from '../chain/signed-stream.js'
 import { audit, proofsIn } from '../cluster/auditor.js'
 import { eventually } from '../cluster/eventually.js'
@@ -511,15 +510,4 @@ function withFirstProof (file: string, change: (proof: Proof) => Proof): string 
   const [first, ...rest] = proofsIn(file)
 
   return [textOf(change(decodeProof(Buffer.from(first!)))), ...rest].join('')
-}
-
-/** Replaces the data of a proof's first record with its hash, and adds a flag to its length. */
-function stripped (proof: Proof, flag: number): Proof {
-  const fields = Buffer.from(proof.blocksBytes.subarray(0, PROVEN.body))
-  const length = fields.readUInt32LE(PROVEN.length)
-  const end = PROVEN.body + saltBytesOf(length) + length
-  fields.writeUInt32LE(length + flag, PROVEN.length)
-  const hash = sha256(proof.blocksBytes.subarray(PROVEN.body, end))
-
-  return { ...proof, blocksBytes: Buffer.concat([fields, hash, proof.blocksBytes.subarray(end)]) }
 }

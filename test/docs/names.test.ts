@@ -82,7 +82,9 @@ describe('the names in the documents', () => {
   })
 
   it('are those of existing errors', () => {
-    const exists = (name: string): boolean => name in globalThis || sources.includes(`class ${name} `)
+    const python = read('clients/python/src/catenary/errors.py')
+    const exists = (name: string): boolean =>
+      name in globalThis || sources.includes(`class ${name} `) || python.includes(`class ${name}(`)
 
     expect(missing(pages, /^([A-Z]\w+Error)$/g, exists)).to.deep.equal([])
   })

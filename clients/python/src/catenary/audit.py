@@ -1,0 +1,1 @@
+../../../../examples/verify/audit.py

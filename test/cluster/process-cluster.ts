@@ -23,6 +23,8 @@ export interface ProcessOptions {
   readonly zone?: (index: number) => string
   /** lets the nodes serve Kafka clients @default false */
   readonly hasKafka?: boolean
+  /** lets the nodes serve the HTTP API, also to users with passwords @default false */
+  readonly hasHttpApi?: boolean
   /** further options of `catenary node` @default none */
   readonly settings?: readonly string[]
 }
@@ -41,7 +43,8 @@ export class ProcessCluster extends Cluster<TestnetNode> {
 
   static async start (
     nodes: number,
-    { isOptimized = false, preload, heapMiB, zone, hasKafka = false, settings = [] }: ProcessOptions = {}
+    { isOptimized = false, preload, heapMiB, zone, hasKafka = false, hasHttpApi = false, settings = [] }:
+      ProcessOptions = {}
   ): Promise<ProcessCluster> {
     const dir = await mkdtemp(join(tmpdir(), 'catenary-processes-'))
     const plain = isOptimized ? [] : UNOPTIMIZED
@@ -58,6 +61,8 @@ export class ProcessCluster extends Cluster<TestnetNode> {
           nodes,
           data: dir,
           kafka: hasKafka,
+          httpApi: hasHttpApi,
+          hasUsers: hasHttpApi,
           settings: () => settings,
           command: () => command
         })
@@ -75,6 +80,11 @@ export class ProcessCluster extends Cluster<TestnetNode> {
   /** each `HOST:PORT` that serves Kafka clients */
   get kafkaServers (): readonly string[] {
     return this.#testnet.kafkaServers
+  }
+
+  /** the URL of each node's HTTP API */
+  get httpServers (): readonly string[] {
+    return this.#testnet.httpServers
   }
 
   node (index: number): TestnetNode {

@@ -12,6 +12,9 @@ import type { Stream } from '../../../src/api/surface.js'
 import type { ProcessCluster } from '../../../test/cluster/process-cluster.js'
 import type { ReaderArguments, ReaderProgram, RunningReader } from './reader-program.js'
 
+/** On a busy machine, the restore takes about as long as a reader tries by default. */
+const OUTAGE_SECONDS_MAX = 240
+
 class FollowedStream {
   stream: Stream
   /** the line of every record that was appended */
@@ -25,7 +28,7 @@ class FollowedStream {
     this.#readers = readers
     this.#given = { stream, urls }
     const options = ['--follow', `--recovery-key=${recoveryKey}`]
-    this.followers = readers.map(reader => reader.start({ stream, urls, options }))
+    this.followers = readers.map(reader => reader.start({ stream, urls, options, retrySeconds: OUTAGE_SECONDS_MAX }))
   }
 
   /** Appends two records, and waits until the followers have printed them. */

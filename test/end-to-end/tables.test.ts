@@ -492,8 +492,11 @@ describe('keys', () => {
       await table.put('alan', '4')
       expect(await failureOf(stream.eraseKey('alan'))).to.be.instanceOf(NotErasableError)
       expect((await stream.eraseKey('grace')).map(({ records: blocks }) => blocks)).to.deep.equal([0])
+      expect((await failureOf(stream.eraseKey('ada'))).message).to.contain('would keep the key permanently')
+      expect(await table.keys()).to.have.members(['ada', 'alan'])
 
-      expect((await stream.eraseKey('ada', { delayMs: 0 })).map(({ records: blocks }) => blocks)).to.deep.equal([2])
+      await stream.alter({ erasable: true })
+      expect((await stream.eraseKey('ada', { delayMs: 0 })).map(({ records: blocks }) => blocks)).to.deep.equal([2, 1])
       expect(await table.keys()).to.deep.equal(['alan'])
       await eventually(
         'only the tombstone is left',
@@ -510,7 +513,7 @@ describe('keys', () => {
         table.put('ada', 'new')
       ])
 
-      expect(erasures.map(({ records: blocks }) => blocks)).to.deep.equal([1])
+      expect(erasures.map(({ records: blocks }) => blocks)).to.deep.equal([1, 1])
       expect((await table.get('ada'))?.text()).to.equal('new')
     })
 

@@ -16,6 +16,8 @@ import type { MemoryStore } from '../features/archive/memory-store.js'
 const BACKUP = '/virtual/survivors'
 const SECRET = 'ada@example.com'
 const ADA = { delayMs: 0, reference: 'ada' }
+/** A tombstone would keep the report open for a day. */
+const IN_TABLE = { ...ADA, tombstone: false }
 
 describe("an erasure with a compaction's survivors in a backup", () => {
   let cluster: VirtualCluster
@@ -55,7 +57,7 @@ describe("an erasure with a compaction's survivors in a backup", () => {
   }
 
   async function erase (): Promise<void> {
-    await people.eraseKey('ada', ADA)
+    await people.eraseKey('ada', IN_TABLE)
     await erasedInCluster(people)
   }
 
@@ -79,7 +81,7 @@ describe("an erasure with a compaction's survivors in a backup", () => {
     try {
       await supersede()
       await people.lock()
-      await people.eraseKey('ada', ADA)
+      await people.eraseKey('ada', IN_TABLE)
       await cluster.sleep(120_000)
       expect(await outcome()).to.deep.equal(['in progress', 0])
     } finally {
@@ -142,7 +144,7 @@ describe("an erasure with a compaction's survivors in a backup", () => {
     const undo = refuseTrimsOfCompanion()
     try {
       await supersede()
-      await people.eraseKey('ada', ADA)
+      await people.eraseKey('ada', IN_TABLE)
       await cluster.sleep(3_000)
       await backup(client, BACKUP)
     } finally {

@@ -16,6 +16,8 @@ const BACKUP = '/virtual/locked'
 const SECRET = 'ada@example.com'
 const LOCK_MS = 100_000
 const ADA = { delayMs: 0, reference: 'ada' }
+/** A tombstone would keep the report open for a day. */
+const IN_TABLE = { ...ADA, tombstone: false }
 
 describe('an erasure with a backup under an object lock', () => {
   let cluster: VirtualCluster
@@ -155,7 +157,7 @@ describe('an erasure with a backup under an object lock', () => {
     async function supersedeAndErase (): Promise<void> {
       await orders.append({ key: 'eve', value: 'moved' })
       await orders.compact()
-      await orders.eraseKey('eve', ADA)
+      await orders.eraseKey('eve', IN_TABLE)
       await erasedInCluster(orders)
     }
 

@@ -5,6 +5,7 @@ import { DELAY_MS } from '../../client/admin/erasures.js'
 import {
   checkErasure,
   checkSelectedKeys,
+  checkTombstones,
   deleteKey,
   requestAll,
   searchKey,
@@ -268,6 +269,7 @@ async function writeTombstones (
   options: EraseOptions,
   output: Output
 ): Promise<FoundBlocks[]> {
+  await checkTombstones(found, options.signal)
   const toErase = [...found]
   for (const [index, one] of found.entries()) {
     if (one.partition.settings.keyIndex !== true || one.blocks.length === 0) {

@@ -97,6 +97,9 @@ export async function eraseKey (
   // chosen the partition itself.
   const found = await searchStream(parts, erase, async partition => await searchKey(partition, key, signal))
   await inParallel(found, PARTITIONS_AT_ONCE, async one => await checkErasure(one, erase))
+  if (tombstone) {
+    await checkTombstones(found, signal)
+  }
 
   return await requestAsOne(found, async (one, link) => {
     const deleted = tombstone ? await deleteKey(one, key, signal) : undefined
@@ -286,6 +289,21 @@ export async function checkErasure (
   for (const request of requestsFor(blocks)) {
     await partition.erasures.checkPart(request, options, searchedFrom)
   }
+}
+
+/** @throws {InvalidArgumentError} if `deleteKey` would write a tombstone, with the key, that could never be erased */
+export async function checkTombstones (found: readonly FoundBlocks[], signal: AbortSignal | undefined): Promise<void> {
+  const tables = found.filter(({ partition, blocks }) => blocks.length > 0 && partition.settings.keyIndex === true)
+  await inParallel(tables, PARTITIONS_AT_ONCE, async ({ partition }) => {
+    // Another client may have changed the setting since this one has opened the stream.
+    const { settings } = await partition.context.calls.run(signal, async signal => partition.provenDescriptor(signal))
+    if (settings.erasable !== true && !(await partition.info({ last: 1, signal })).locked) {
+      throw new InvalidArgumentError(
+        `Nothing was erased, because new records of ${settings.name} aren't erasable, so the key's tombstone would ` +
+          'keep the key permanently. Make the stream erasable again, or add tombstone: false or --no-tombstone'
+      )
+    }
+  })
 }
 
 /**

@@ -40,9 +40,9 @@ describe('the input of an append', () => {
 
     expect(await read(input)).to.deep.equal({ blocks: ['two', 'three'] })
     expect([0, 1, 2, 3].map(count => input.placeOf(count))).to.deep.equal([
-      { source: 'a', number: 1 },
-      { source: 'a', number: 2 },
-      { source: 'c', number: 1 },
+      { source: 'a', unit: 'line', number: 1 },
+      { source: 'a', unit: 'line', number: 2 },
+      { source: 'c', unit: 'line', number: 1 },
       undefined
     ])
     expect(new BlockInput([], options).placeOf(0)).to.equal(undefined)

@@ -69,7 +69,7 @@ describe('a group without members', () => {
     await start()
     const { stream } = await site.queue(0, {}, 2)
     await stream.append({ value: 'The log of ids is no group' }, { id: 'a' })
-    await stream.group('billing').create()
+    await stream.group('billing', { from: 'end' }).create()
     for (const altered of [stream, stream.partitions[1]!]) {
       expect(await altered.alter({ durability: 'interval' }).catch((err: unknown) => err))
         .to.be.instanceOf(InvalidArgumentError).with.property('message').that.includes('its groups')

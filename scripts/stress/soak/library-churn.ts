@@ -109,7 +109,7 @@ repeatAll(
         await (await visitor.openStream('ledger')).append({ value })
       }
     },
-    'steady group': { everyMs: 1000, run: async () => await events.group('steady').consume(() => {}) }
+    'steady group': { everyMs: 1000, run: async () => await events.group('steady', { from: 'end' }).consume(() => {}) }
   },
   Number(speed),
   outcome => process.send!(outcome)

@@ -17,10 +17,11 @@ export async function checkStartIsClear (
   group: string,
   limits: CallLimits
 ): Promise<void> {
-  const { context: { metadata, router, options: { clock } }, name, settings } = partitions[0]!
+  const { context: { metadata, router, options: { clock } }, settings } = partitions[0]!
   const { signal } = limits
   const now = clock.nowMicros()
-  const request = { key: { name: groupStreamName(name, group) }, limit: 1 }
+  // A partition that was added later only gets its part of an existing group with its first member.
+  const request = { key: { name: groupStreamName(wholeNameOf(settings), group) }, limit: 1 }
   const hasRecord = async (partition: Partition): Promise<boolean> => {
     for await (const { timestamp } of partition.stream({ limit: 1, fresh: true, signal })) {
       return timestamp <= now

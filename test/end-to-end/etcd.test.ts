@@ -10,6 +10,7 @@ import { etcdSource } from '../../src/bootstrap/etcd.js'
 import { freePorts } from '../../src/node/start/free-ports.js'
 import { partLogger } from '../../src/observe/log.js'
 import { eventually } from '../cluster/eventually.js'
+import { SAVED_FORMS } from '../cluster/saved-forms.js'
 import { somePeer } from '../protocols/world.js'
 import { giveUpSignal } from '../patience.js'
 import { needs } from '../needs.js'
@@ -271,6 +272,14 @@ describe('nodes by etcd', function () {
     const source = openTls({ ca: file('ca.pem'), cert: file('etcd.pem'), key: file('etcd.key') })
     source.announce!([addressOf(1)])
     await finds(source, addressOf(1))
+    for (const [form, save] of Object.entries(SAVED_FORMS)) {
+      const saved = async (name: string): Promise<string> => {
+        await writeFile(file(`${form} ${name}`), save(`\n${await readFile(file(name), 'utf8')}\n`))
+        return file(`${form} ${name}`)
+      }
+      const tls = { ca: await saved('ca.pem'), cert: await saved('etcd.pem'), key: await saved('etcd.key') }
+      await finds(openTls(tls), addressOf(1))
+    }
     expect(await look(openTls()).catch((err: unknown) => err)).to.be.instanceOf(Error).with.property('message').that
       .matches(/certificate/)
     expect(await look(openTls({ ca: file('ca.pem') })).catch((err: unknown) => err)).to.be.instanceOf(Error).with

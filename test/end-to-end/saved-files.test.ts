@@ -1,5 +1,6 @@
 /** Each kind of file that a command reads gives the same result, however it was saved. A wrong file costs little. */
 import { execFile } from 'node:child_process'
+import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { mkdtemp, open, readFile, rm, stat, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -8,11 +9,14 @@ import { expect } from 'chai'
 import { JoinSecret } from '../../src/bootstrap/join-secret.js'
 import { RECORD_LIST_LINES_MAX } from '../../src/cli/input/record-list.js'
 import { readSecret } from '../../src/features/logins/password-vault.js'
+import { readCertificate } from '../../src/features/logins/server/certificate-files.js'
 import { CLUSTER_FILE, readClusterFile } from '../../src/node/start/cluster-file.js'
 import { freePorts } from '../../src/node/start/free-ports.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
 import { runCommand } from '../cluster/run-command.js'
 import { SAVED_FORMS } from '../cluster/saved-forms.js'
+import { certify } from '../features/kafka/credentials.js'
+import { needs } from '../needs.js'
 
 const CATENARY = join(import.meta.dirname, '../../src/bin/catenary.js')
 const SECRET = 'a secret that has enough characters\n'
@@ -89,6 +93,29 @@ describe('a file that a person has saved', () => {
 
       expect(await readSecret(await saved(`${SECRET}\n`))).to.equal(SECRET.trim())
       expect((await JoinSecret.read(join(cwd, 'saved'))).key).to.equal((await JoinSecret.read(join(cwd, 'secret'))).key)
+    })
+
+    it(`in ${form} has the same policy of witnesses`, async () => {
+      const publish = `publish orders public-${index} --origin example.com/orders --once --policy`
+      await succeeds(`${publish} ${await saved('# no witness yet\n\nquorum none\n\n')}`)
+
+      expect((await run(`${publish} ${await saved('\nquorum all\n')}`)).stderr)
+        .to.contain('line "quorum all" is invalid: all is not defined above')
+    })
+
+    it(`in ${form} has the same certificate, key and CA`, async function () {
+      needs(this, 'OpenSSL')
+      const ca = await certify(cwd, `ca-${index}`, '/CN=ca')
+      const own = await certify(cwd, `node-${index}`, '/CN=node', ca)
+      const expected = await readCertificate(own, ca.cert)
+      for (const file of [ca.cert, own.cert, own.key]) {
+        await writeFile(file, save(`\n${await readFile(file, 'utf8')}\n`))
+      }
+      const { cert, key, ca: trusted } = await readCertificate(own, ca.cert)
+
+      expect(new X509Certificate(cert).fingerprint256).to.equal(new X509Certificate(expected.cert).fingerprint256)
+      expect(createPrivateKey(key).equals(createPrivateKey(expected.key))).to.equal(true)
+      expect(trusted).to.equal(expected.ca)
     })
   }
 

@@ -80,8 +80,8 @@ export function describeVerdict (problems: readonly string[], nodes: number): st
 }
 
 /**
- * Returns the users' streams that can't have as many copies as their setting asks for. A single node that has always
- * had its streams alone promises no more than one copy, so it has no such streams.
+ * Returns the users' streams whose replication is higher than the number of nodes. A cluster that has only ever had one
+ * node is an exception: its user expects one copy, so none of its streams is returned.
  */
 function lackingNodes (counts: readonly CopyCount[], nodes: number): CopyCount[] {
   const isAlone = nodes === 1 && counts.every(({ hasMoved }) => !hasMoved)

@@ -36,7 +36,7 @@ export async function requestAsOne<Part, Made extends { readonly height: Height 
   return [...opening, ...middle.flat(), ...await request(parts.at(-1)!, { isPartial: false, first })]
 }
 
-/** Returns the height of the earliest one of some requests; undefined if there is none. @internal */
+/** Returns the lowest height that these requests have in the catalog; undefined for an empty list. @internal */
 export function firstOf (requests: ReadonlyArray<{ readonly height: Height }>): Height | undefined {
   return requests.length === 0 ? undefined : Math.min(...requests.map(({ height }) => height))
 }

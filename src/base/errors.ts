@@ -583,6 +583,14 @@ export class NotKnownYetError extends CatenaryError {
   }
 }
 
+/**
+ * A node has given up a search by time, because it had to read too many records that don't match. Reads then search
+ * fewer heights at a time, so callers only get this error if the nodes give up even for a single record.
+ */
+export class SearchTooLongError extends CatenaryError {
+  static override readonly declares: Declaration = { name: 'SearchTooLongError', wireCode: 201 }
+}
+
 /** An invariant is broken, which is a bug. Stops the copy concerned. */
 export class InvariantError extends CatenaryError {
   static override readonly declares: Declaration = { name: 'InvariantError', wireCode: 32 }

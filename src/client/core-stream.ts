@@ -37,7 +37,7 @@ import type { ChangeableSettings } from './stream-settings.js'
 import type { CompactionState, Partition, PartitionInfo } from './partition.js'
 import type { RouteOptions } from './partitions/partitioned-writer.js'
 import type { Partitions } from './partitions/partitions.js'
-import type { ExactPosition, Position, Read } from './partitions/position.js'
+import type { ExactPosition, Position, PagedRead, Read } from './partitions/position.js'
 import type { StreamErasure } from './partitions/stream-erasures.js'
 import type { VerifiedBatch } from './read/stream-record.js'
 import type {
@@ -275,7 +275,7 @@ export class CoreStream<T = unknown, In = InputOf<T>> {
    *
    * With the option `key`, it reads only the partition of that key, and heights in the options refer to that partition.
    * The same holds for a `where` whose clauses all have keys of one partition. Any other `where` asks several
-   * partitions, if the stream has them, and can't be combined with `last` or `after` then.
+   * partitions, if the stream has them, and can't be combined with `after` then.
    *
    * @throws {LostRecordsError} if a recovery has cut off the record whose token was passed in the options, or records
    * that were already yielded
@@ -286,7 +286,7 @@ export class CoreStream<T = unknown, In = InputOf<T>> {
    * @throws {NotKnownYetError} after the last record that is known to be committed, if no reachable node finds out
    * before the deadline whether more records follow. That happens when the nodes have just started or lost contact
    */
-  stream (options?: StreamOptions): Read<StreamRecord<T | null>> {
+  stream (options?: StreamOptions): PagedRead<StreamRecord<T | null>> {
     return isSelecting(options)
       ? readSelected<T | null>(this.parts.all, options, this.parts.schema)
       : new StreamReader<T | null>(this.parts, 'stream', options).records()
@@ -296,7 +296,7 @@ export class CoreStream<T = unknown, In = InputOf<T>> {
    * Like `stream`, but yields many verified records at a time, and only decodes those that the caller iterates over.
    * This is the fastest way to read.
    */
-  batches (options?: ReadOptions): Read<ReadBatch<T | null>> {
+  batches (options?: ReadOptions): PagedRead<ReadBatch<T | null>> {
     return new StreamReader<T | null>(this.parts, 'batches', options).batches()
   }
 

@@ -1,18 +1,35 @@
 /** Checks the option `where` of reads, conditions and erasures, and converts it to a selector. */
 import { InvalidArgumentError } from '../base/errors.js'
 import { custom, shown, text } from '../base/options.js'
+import { parsePast, TIME_WORDS } from '../base/times.js'
 import { partitionOfKey } from '../chain/records/partitioner.js'
 import { CLAUSE_TERMS_MAX, CLAUSES_MAX, INDEXED_HEADER_LENGTH_MAX } from '../chain/pb/options.pb.js'
-import { headerTerm, keyTerm } from '../chain/records/selector.js'
+import { hasTimes, headerTerm, keyTerm } from '../chain/records/selector.js'
+import { TIME_END } from '../chain/records/records.js'
 import { recordKey } from './validators.js'
 import { pairsOf } from './write/record-input.js'
-import type { Selector, Term } from '../chain/records/selector.js'
+import type { Selector, Term, TimeRange } from '../chain/records/selector.js'
 import type { RecordData } from './write/record-input.js'
 
 /** A key or a header's value, as text or bytes. A list means any of its items, and must not be empty. */
 export type WhereValue = NonNullable<RecordData['key']> | ReadonlyArray<NonNullable<RecordData['key']>>
 
-/** Selects the records that have this key and all of these headers. The empty object `{}` selects all records. */
+/**
+ * A range of own times. A record's own time is its `recordTime`, or else the time at which it was written. Each end is
+ * a `Date`, milliseconds since 1970, or text such as `2030-01-31`, `2030-01-31T12:00Z` or `24h`. Text without an offset
+ * is in the local zone. At least one end is required.
+ */
+export interface WhereTime {
+  /** the earliest time that is selected */
+  readonly from?: Date | number | string
+  /** the time to stop before */
+  readonly until?: Date | number | string
+}
+
+/**
+ * Selects the records that have this key, all of these headers, and an own time in this range. The empty object `{}`
+ * selects all records.
+ */
 export interface WhereClause {
   readonly key?: WhereValue
   /**
@@ -20,11 +37,13 @@ export interface WhereClause {
    * record then needs both values.
    */
   readonly headers?: Readonly<Record<string, WhereValue>> | Iterable<readonly [name: string, value: WhereValue]>
+  /** Only reads accept it, and they need a cluster at level 4. */
+  readonly time?: WhereTime
 }
 
 /**
- * Selects the records that match one clause, or any clause of a list. A clause may name 8 keys and headers. There may
- * be 64 clauses, and a clause with lists of values counts once for each combination of them.
+ * Selects the records that match one clause, or any clause of a list. A clause may name 8 keys, headers and times.
+ * There may be 64 clauses, and a clause with lists of values counts once for each combination of them.
  */
 export type Where = WhereClause | readonly WhereClause[]
 
@@ -35,15 +54,21 @@ export interface Selection {
   readonly keys: readonly Uint8Array[] | undefined
 }
 
-/** The key or one header of a clause, with the values that it may have. */
+/** The key, one header or the time of a clause. */
 interface Choice {
-  readonly header: string | undefined
-  readonly values: readonly Uint8Array[]
+  /** one for each value that it may have */
+  readonly terms: readonly Term[]
+  /** the values of a key */
+  readonly keys?: readonly Uint8Array[]
 }
+
+type WithZone = (time: string) => string
+
+const CLAUSE_FIELDS = ['key', 'headers', 'time']
 
 /** checks only the outer form of the option `where`. `selectionOf` checks its content */
 export const whereOption = custom<Where>(
-  'an object with key or headers, or a list of such objects',
+  'an object with key, headers or time, or a list of such objects',
   value => Array.isArray(value) || isPlainObject(value)
 )
 
@@ -54,21 +79,46 @@ export function selectionOfKey (key: Uint8Array): Selection {
   return { selector: [[keyTerm(key)]], keys: [key] }
 }
 
-/** @param name - the option's name in errors @throws {InvalidArgumentError} */
-export function selectionOf (where: unknown, name: string): Selection {
-  const clauses = oneOrMore(where, name, choicesOf)
+/**
+ * @param name - the option's name in errors
+ * @param withZone - adds an offset to a time that has none, which is otherwise local
+ * @throws {InvalidArgumentError}
+ */
+export function selectionOf (where: unknown, name: string, withZone: WithZone = time => time): Selection {
+  const clauses = oneOrMore(where, name, (clause, name) => choicesOf(clause, name, withZone))
   const count = clauses.reduce((sum, choices) => sum + countCombinations(choices), 0)
   if (count > CLAUSES_MAX) {
     throw new InvalidArgumentError(
       `${name} expands to ${count} clauses, and the maximum is ${CLAUSES_MAX}. Each combination of the values in its lists is one clause, so use fewer values`
     )
   }
-  const keys = clauses.flat().filter(({ header }) => header == null)
+  const ofKeys = clauses.flat().filter(({ keys }) => keys != null)
 
   return {
     selector: clauses.flatMap(combinationsOf),
-    keys: keys.length === clauses.length ? keys.flatMap(({ values }) => values) : undefined
+    keys: ofKeys.length === clauses.length ? ofKeys.flatMap(({ keys }) => keys!) : undefined
   }
+}
+
+/** Parses a `where` that a user has typed. `selectionOf` checks its content. @throws {InvalidArgumentError} */
+export function whereOfJson (json: string, name: string): unknown {
+  try {
+    return JSON.parse(json)
+  } catch (cause) {
+    throw new InvalidArgumentError(
+      `${name} isn't JSON: ${(cause as Error).message}. Write it like {"key":"ada","time":{"from":"2030-01-31"}}`
+    )
+  }
+}
+
+/** Like `selectionOf`, for a condition or an erasure. @throws {InvalidArgumentError} also for a time */
+export function untimedSelectionOf (where: unknown, name: string): Selection {
+  const selection = selectionOf(where, name)
+  if (hasTimes(selection.selector)) {
+    throw new InvalidArgumentError(`${name} has a time, which only reads accept. Select by keys and headers`)
+  }
+
+  return selection
 }
 
 /** Returns the partitions, among `count`, that the selected keys belong to; undefined if a clause has no key. */
@@ -88,11 +138,11 @@ function oneOrMore<T> (given: unknown, name: string, check: (item: unknown, name
   return Array.from(given, (item: unknown, index) => check(item, `${name}[${index}]`))
 }
 
-function choicesOf (clause: unknown, name: string): Choice[] {
+function choicesOf (clause: unknown, name: string, withZone: WithZone): Choice[] {
   if (!isPlainObject(clause)) {
-    throw new InvalidArgumentError(`${name} is ${shown(clause)}, not a plain object with key or headers`)
+    throw new InvalidArgumentError(`${name} is ${shown(clause)}, not a plain object with key, headers or time`)
   }
-  const unknown = Object.keys(clause).find(field => field !== 'key' && field !== 'headers')
+  const unknown = Object.keys(clause).find(field => !CLAUSE_FIELDS.includes(field))
   if (unknown != null) {
     throw new InvalidArgumentError(
       `${name} has the unknown field ${unknown}. To select by a header, write { headers: { ${unknown}: value } }`
@@ -100,7 +150,8 @@ function choicesOf (clause: unknown, name: string): Choice[] {
   }
   const choices: Choice[] = []
   if ('key' in clause) {
-    choices.push({ header: undefined, values: valuesOf(clause.key, `${name}: key`) })
+    const keys = valuesOf(clause.key, `${name}: key`)
+    choices.push({ terms: keys.map(keyTerm), keys })
   }
   if ('headers' in clause) {
     const pairs = Object(clause.headers) === clause.headers ? pairsOf(clause.headers) : []
@@ -109,12 +160,15 @@ function choicesOf (clause: unknown, name: string): Choice[] {
     }
     for (const [header, value] of pairs) {
       headerName.check(header, `${name}: a header's name`)
-      choices.push({ header, values: valuesOf(value, `${name}: header ${header}`) })
+      choices.push({ terms: valuesOf(value, `${name}: header ${header}`).map(one => headerTerm(header, one)) })
     }
+  }
+  if ('time' in clause) {
+    choices.push({ terms: [{ time: timeRangeOf(clause.time, `${name}: time`, withZone) }] })
   }
   if (choices.length > CLAUSE_TERMS_MAX) {
     throw new InvalidArgumentError(
-      `${name} names ${choices.length} keys and headers, and the maximum is ${CLAUSE_TERMS_MAX}`
+      `${name} names ${choices.length} keys, headers and times, and the maximum is ${CLAUSE_TERMS_MAX}`
     )
   }
 
@@ -125,14 +179,44 @@ function valuesOf (given: unknown, name: string): Uint8Array[] {
   return oneOrMore(given, name, (value, name) => oneValue.check(value, name))
 }
 
+function timeRangeOf (given: unknown, name: string, withZone: WithZone): TimeRange {
+  const fields = isPlainObject(given) ? Object.keys(given) : []
+  if (fields.length === 0 || fields.some(field => field !== 'from' && field !== 'until')) {
+    throw new InvalidArgumentError(
+      `${name} must have from, until or both, and no other field: { from: '2030-01-01', until: '2030-02-01' }`
+    )
+  }
+  const ends = given as WhereTime
+  const from = 'from' in ends ? timeMsOf(ends.from, `${name}: from`, withZone) : 0
+  const until = 'until' in ends ? timeMsOf(ends.until, `${name}: until`, withZone) : TIME_END
+  if (until < from) {
+    throw new InvalidArgumentError(
+      `${name}: until is ${new Date(until).toISOString()}, before from, which is ${new Date(from).toISOString()}`
+    )
+  }
+
+  return { from, until }
+}
+
+function timeMsOf (given: unknown, name: string, withZone: WithZone): number {
+  const time = typeof given === 'string' ? parsePast(withZone(given)) : given
+  const ms = time instanceof Date ? time.getTime() : time
+  if (typeof ms !== 'number' || !Number.isInteger(ms) || ms < 0 || ms > TIME_END) {
+    throw new InvalidArgumentError(
+      `${name} is ${shown(given)}, and must be whole milliseconds since 1970, an age such as 24h, or ${TIME_WORDS}`
+    )
+  }
+
+  return ms
+}
+
 function countCombinations (choices: readonly Choice[]): number {
-  return choices.reduce((product, { values }) => product * values.length, 1)
+  return choices.reduce((product, { terms }) => product * terms.length, 1)
 }
 
 function combinationsOf (choices: readonly Choice[]): Term[][] {
   let clauses: Term[][] = [[]]
-  for (const { header, values } of choices) {
-    const terms = values.map(value => header == null ? keyTerm(value) : headerTerm(header, value))
+  for (const { terms } of choices) {
     clauses = clauses.flatMap(clause => terms.map(term => [...clause, term]))
   }
 

@@ -7,7 +7,7 @@ import type { ErasureReport } from '../client/admin/erasure-reports.js'
 import type { StreamErasure } from '../client/partitions/stream-erasures.js'
 import type { AccessEntry } from '../protocols/admin/service.js'
 import type { Series } from '../protocols/observe/service.js'
-import type { Place } from './view/address.js'
+import type { Place, Search } from './view/address.js'
 import type { NodeRow, StreamFacts, StreamRow } from './worker/overview.js'
 import type { RatesView } from './worker/write-rates.js'
 
@@ -248,6 +248,8 @@ export type ToWorker =
   | { readonly type: 'rest' }
   | { readonly type: 'block', readonly stream: string, readonly token: string, readonly whole: boolean }
   | { readonly type: 'prove', readonly stream: string, readonly token: string }
+  /** collects all records of a search in a file, until the user opens another page */
+  | { readonly type: 'export', readonly stream: string, readonly search: Search }
   /** verifies every block of a stream from its genesis, until the user opens another page */
   | { readonly type: 'check', readonly name: string }
   | { readonly type: 'lineage', readonly target: string, readonly name: string }
@@ -258,6 +260,7 @@ export type ToWorker =
 
 export type FromWorker =
   | { readonly type: 'ready' }
+  | { readonly type: 'exported', readonly stream: string, readonly file: Blob }
   | {
     readonly type: 'connected',
     readonly cluster: string,
@@ -317,7 +320,7 @@ export type FromWorker =
   | {
     readonly type: 'failed',
     /** what couldn't be shown */
-    readonly where: 'connection' | 'cluster' | 'page' | 'block' | 'proof',
+    readonly where: 'connection' | 'cluster' | 'page' | 'block' | 'proof' | 'export',
     readonly name: string,
     readonly message: string,
     /** the command that grants the missing permission, if that is the reason */

@@ -26,7 +26,7 @@ describe('catenary read', () => {
     expect(await read(`--after ${blocks[0]!.token}`)).to.equal('two\nthree\n')
     expect(await read('--last 2')).to.equal('two\nthree\n')
     expect(await read(`--from ${blocks[0]!.time}`)).to.equal('one\ntwo\nthree\n')
-    expect(await shell.run('read orders --last 2 --from 1')).to.include({ code: 2, stdout: '' })
+    expect(await read('--last 2 --from 2')).to.equal('three\n')
   })
 
   it('fails if it is interrupted, since its output is incomplete, unless it follows the stream', async () => {

@@ -96,7 +96,7 @@ describe('the command line', () => {
         ['append x --proof=', '--proof is empty'],
         ['append x --tokens=true', '--tokens takes no value'],
         ['read x --limti 1', 'unknown option --limti; did you mean --limit?'],
-        ['read x --last 1 --from 2', 'option --last cannot be used with option --from'],
+        ['read x --where {} --header a=b', 'option --where cannot be used with option --header'],
         ['prove x 1 --log l', '--log requires --out'],
         ['credential issue x --for p', '--rights and --until are missing'],
         ['node --cluster c list', 'option --cluster'],

@@ -76,6 +76,8 @@ export interface VirtualOptions extends Omit<VirtualNodeOptions, 'diskSpaceBytes
   readonly hasArchive?: boolean
   /** only the operator has permissions @default all clients have all permissions */
   readonly closed?: boolean
+  /** the cluster's first level @default the highest */
+  readonly level?: number
   /** returns what serves Kafka clients on a node, such as `gatewayOf` @default nothing */
   readonly kafka?: World['kafka']
   /** whether the nodes serve the HTTP API @default false */
@@ -99,13 +101,14 @@ class Machines extends CalmCluster {
   readonly #options: VirtualOptions
 
   constructor (time: VirtualTime, keys: SeededKeys, count: number, options: VirtualOptions) {
-    const { zone = () => '', closed, kafka, http, seed = time.seed } = options
+    const { zone = () => '', closed, level, kafka, http, seed = time.seed } = options
     const zones = Array.from({ length: count }, (_, index) => zone(index))
     super(seed, count, {
       timeline: time.timeline,
       keys,
       zones,
       closed,
+      level,
       kafka,
       http,
       moves: false,

@@ -78,7 +78,7 @@ const LIMITS: ReadonlyArray<readonly [string, ...number[]]> = [
   ['the next read starts with #', WINDOW_BYTES],
   ['A request is at most #. To cancel', READ.requestBytesMax],
   ['at least every #', UNANCHORED_BYTES_MAX],
-  ["isn't built within #", constant('features/tables/node/keys/key-search', 'WAIT_MS')],
+  ["isn't built within #", constant('features/tables/node/keys/search-results', 'WAIT_MS')],
   ['#, a response at most # with up to #', DIRECTORY.requestBytesMax, DIRECTORY.answerBytesMax, LOOKUP_SEGMENTS_MAX],
   [
     'the cluster. Each request has one response. A request is at most #, a response at most #',

@@ -714,13 +714,14 @@ describe('the console', () => {
     }
   })
 
-  it('searches by a header, and reads no other records if it is indexed (requires Chromium)', async function () {
+  it('searches by a header or a selector, reads no other records if it can, and exports them (requires Chromium)', async function () {
     if (browser == null) {
       return lacks(this, 'Chromium')
     }
     const shop = await client.createStream('shop', { indexedHeaders: ['customer'], segmentBytes: 1 << 20 })
     await shop.append(Array.from({ length: 450 }, (_, index) => ({
       headers: { customer: `c${index % 3}`, till: `t${index % 50}` },
+      time: Date.UTC(1995, 0, 1 + index),
       value: `sale ${index}.`
     })))
     const own = await startConsole(await cluster.operator())
@@ -733,11 +734,27 @@ describe('the console', () => {
       await browser.page.press('[name=header]', 'Enter')
       await browser.textWith(/^100 records found in 100,.* there may be more\.[^]*sale 448\.[^]*sale 151\./m)
       await browser.run("location.hash = '#/stream/shop?header=customer%3Dc1&text=sale+4.'")
-      await browser.textWith(/^1 record found in 150,.* read\.\s*$/m)
+      await browser.textWith(/^1 record found in 150,.* read\. +Export/m)
       await browser.run("location.hash = '#/stream/shop?header=customer%3Dc1&from=30&text=sale+44'")
       await browser.textWith(/^3 records found in 140,[^]*sale 442[^]*sale 448/m)
       await browser.run("location.hash = '#/stream/shop?header=till%3Dt1'")
       await browser.textWith(/^9 records found in 450,/m)
+      await browser.page.fill('[name=header]', '')
+      await browser.page.fill(
+        '[name=where]',
+        '{"headers":{"customer":["c0","c1"]},"time":{"until":"1996-01-01T00:00Z"}}'
+      )
+      await browser.page.press('[name=where]', 'Enter')
+      await browser.textWith(/^100 records found in 100,[^]*sale 364\./m)
+      const download = browser.page.waitForEvent('download')
+      await browser.page.click('text=Export all matches')
+      const lines = (await readFile(await (await download).path(), 'utf8')).trimEnd().split('\n')
+      expect(lines.map(line => JSON.parse(line).value)).to.deep.equal(
+        [...Array(365).keys()].filter(index => index % 3 < 2).map(index => `sale ${index}.`)
+      )
+      await browser.page.fill('[name=where]', '{"customer":"c0"}')
+      await browser.page.press('[name=where]', 'Enter')
+      await browser.textWith('Where has the unknown field customer')
       expect(await browser.violations()).to.deep.equal([])
     } finally {
       await own.stop()

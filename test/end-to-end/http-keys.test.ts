@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { backup, restore } from '../../src/features/backup/index.js'
-import { LONG_POLL_MS } from '../../src/features/http-api/read/read-response.js'
+import { LONG_POLL_MS } from '../../src/features/http-api/read/long-poll.js'
 import { signerOf } from '../../src/transport/keys.js'
 import { failureOf } from '../cluster/eventually.js'
 import { collect } from '../cluster/keyed-records.js'

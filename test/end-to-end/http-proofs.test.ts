@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { RecoveryNotAcceptedError } from '../../src/base/errors.js'
 import { verifyProofFiles } from '../../src/chain/index.js'
-import { LONG_POLL_MS } from '../../src/features/http-api/read/read-response.js'
+import { LONG_POLL_MS } from '../../src/features/http-api/read/long-poll.js'
 import { signerOf } from '../../src/transport/keys.js'
 import { verifySignature } from '../../src/transport/signatures.js'
 import { failureOf } from '../cluster/eventually.js'

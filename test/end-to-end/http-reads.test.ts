@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto'
 import { once } from 'node:events'
 import { buffer } from 'node:stream/consumers'
 import { expect } from 'chai'
@@ -5,7 +6,8 @@ import { verifyProofFile } from '../../src/chain/index.js'
 import { StreamRecord } from '../../src/client/read/stream-record.js'
 import { backup, restore } from '../../src/features/backup/index.js'
 import { PageReader } from '../../src/features/http-api/read/page-reader.js'
-import { HEARTBEAT_MS, LONG_POLL_MS, ReadResponse } from '../../src/features/http-api/read/read-response.js'
+import { LONG_POLL_MS } from '../../src/features/http-api/read/long-poll.js'
+import { HEARTBEAT_MS, ReadResponse } from '../../src/features/http-api/read/read-response.js'
 import { WAIT_MS } from '../../src/features/http-api/runtime.js'
 import { HTTP_STRANGERS_MAX, IDLE_MS, PIPELINED_MAX } from '../../src/features/http-api/server/connections.js'
 import { BODY_MS } from '../../src/features/http-api/server/request-body.js'
@@ -179,6 +181,9 @@ describe('reads over HTTP', () => {
       'last=2': '[4,5]',
       'last=3&limit=1': '[3]',
       'last=100': '[0,1,2,3,4,5]',
+      'last=3&from=4': '[4,5]',
+      [`last=3&from=${times[1]}&until=3`]: '[1,2]',
+      'key=k0&last=3&from=1': '[2,4]',
       'key=k0': '[0,2,4]',
       'key=k0&last=1': '[4]',
       'key=none&last=1': '[]',
@@ -192,6 +197,46 @@ describe('reads over HTTP', () => {
     }
   })
 
+  it('select by where, confirm it, and page backward', async () => {
+    const [stream, path] = await create({ indexedHeaders: ['action'] })
+    const actions = ['login', 'logout', 'export']
+    await stream.append(Array.from({ length: 12 }, (_, day) => ({
+      key: `k${day % 2}`,
+      headers: { action: actions[day % 3]! },
+      time: Date.UTC(1995, 6, 1 + day),
+      value: `${day}`
+    })))
+    const where = '{"headers":{"action":["login","logout"]},"time":{"from":"1995-07-02","until":"1995-07-11T00:00"}}'
+    const pagesOf = async (query: string): Promise<string[]> => {
+      const pages = []
+      for (let until: string | undefined = 'end'; until != null;) {
+        const { text, headers } = succeeded(await http.get(`${path}?${query}&until=${until}`))
+        pages.push(text)
+        until = headers['catenary-previous'] as string | undefined
+      }
+      return pages
+    }
+
+    expect(await pagesOf(`where=${encodeURIComponent(where)}&last=4`)).to.deep.equal(['[4,6,7,9]', '[1,3]'])
+    expect(await pagesOf('from=3&last=5')).to.deep.equal(['[7,8,9,10,11]', '[3,4,5,6]'])
+    expect((await http.get(`${path}?where=${encodeURIComponent(where)}`)).headers['catenary-where'])
+      .to.equal(createHash('sha256').update(where).digest('hex'))
+  })
+
+  it('follow several keys, and the own times of new records', async () => {
+    const [stream, path] = await create({ keyIndex: true })
+    const where = encodeURIComponent('{"key":["a","b"],"time":{"until":2000}}')
+    const polling = http.get(`${path}?where=${where}&offset=now&live=long-poll`)
+    await cluster.sleep(1_000)
+    await stream.append([
+      { key: 'a', value: '1' },
+      { key: 'c', value: '2', time: 1_000 },
+      { key: 'b', value: '3', time: 1_000 }
+    ])
+
+    expect((await polling).text).to.equal('[3]')
+  })
+
   it('refuse an invalid query', async () => {
     const [stream, path] = await create()
     const [, partitioned] = await create({ partitions: 2 })
@@ -199,7 +244,10 @@ describe('reads over HTTP', () => {
     const queries = [
       'last=0',
       'limit=x',
-      'from=1&last=1',
+      'where={',
+      'where=null',
+      'where={"time":{}}',
+      'where={"key":"a"}&key=a',
       'from=soon',
       'from=99',
       'live=ws',

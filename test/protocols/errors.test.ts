@@ -57,6 +57,7 @@ const SAMPLES: readonly CatenaryError[] = [
   new errors.RejectedRecordError('orders', 3, 'repeat'),
   new errors.FailedConditionsError('CgIIAQ=='),
   new errors.RepeatedIdsError('CgIIAQ=='),
+  new errors.SearchTooLongError('search fewer heights'),
   new errors.BusyError('the mailbox is full'),
   new errors.OverloadedError(),
   new errors.DeadlineError('no answer within 1000 ms'),

@@ -9,7 +9,7 @@ import { collect } from '../cluster/keyed-records.js'
 import { envelopesIn } from '../features/http-api/http-client.js'
 import { valuesByKey } from './model.js'
 import { CHAT_PREFIX, CUSTOMERS, KEYS, ZONES } from './operations.js'
-import type { Client, Stream, StreamRecord } from '../../src/api/surface.js'
+import type { Client, PagedRead, Position, Stream, StreamRecord } from '../../src/api/surface.js'
 import type { HttpClient } from '../features/http-api/http-client.js'
 import type { KafkaClient } from './kafka-client.js'
 import type { Seen, StreamModel, Written } from './model.js'
@@ -186,6 +186,22 @@ export const READINGS: Readonly<Record<string, (reading: Reading) => Promise<voi
       const read = await collect(stream.stream({ where: { headers: { customer } }, fresh: true }))
       expect(valuesByKey(read.map(seenOf)), customer).to.deep.equal(valuesByKey(model.ofCustomer(customer)))
     }))
+  },
+
+  async 'pages backward by own times' ({ model, stream }) {
+    if (!model.shape.hasIndexedHeaders) {
+      return
+    }
+    const last = Math.max(RESUME_EVERY, Math.ceil(model.live.length / 4))
+    const read: Seen[] = []
+    for (let until: Position | undefined = 'end'; until != null;) {
+      const page: PagedRead<StreamRecord> = stream.stream({ where: { time: { from: 1 } }, last, until, fresh: true })
+      read.unshift(...(await collect(page)).map(seenOf))
+      until = page.previous
+    }
+    for (const index of stream.partitions.keys()) {
+      expect(read.filter(({ partition }) => partition === index)).to.deep.equal(inPartition(model, index))
+    }
   },
 
   async 'a verification' ({ stream }) {

@@ -9,6 +9,8 @@ import { KeySummaries } from '../../src/storage/segments/key-summaries.js'
 import { appendSeal, segmentHeader } from './frames.js'
 import { MemoryDisk } from './memory-disk.js'
 import { MemoryStorage } from './memory-storage.js'
+import { TIME_END } from '../../src/chain/records/records.js'
+import type { IndexContent } from '../../src/storage/segment-store.js'
 
 const TAG = 5
 const header = segmentHeader({ number: 65, baseHeight: 37, erasable: true })
@@ -16,7 +18,12 @@ const { stream, segment } = header
 const summary = { stream, first: 64, tag: 9 }
 const pairs = (...all: Array<[hash: number, ordinal: number]>): Uint32Array =>
   Uint32Array.from(all.flatMap(([hash, ordinal]) => pairOf(hash, ordinal)))
-const index = async (): Promise<Uint32Array[]> => [pairs([7, 0], [7, 1], [8, 1])]
+const FORM = { tag: TAG, hasTimes: true }
+/** The record with the ordinal 1 has the greatest time. */
+const index = async (): Promise<IndexContent> => ({
+  chunks: [pairs([7, 0], [7, 1], [8, 1])],
+  times: pairs([1_000, 0], [2_000, 1])
+})
 
 describe('a summary of key indexes', () => {
   let storage: MemoryStorage
@@ -28,7 +35,7 @@ describe('a summary of key indexes', () => {
     const store = await storage.create(header)
     appendSeal(store)
     await store.seal()
-    await storage.keys.write(segment, TAG, index)
+    await storage.keys.write(segment, FORM, index)
     await summarize()
     expect(paths()).to.deep.equal([`streams/${stream}/0000000064.summary`])
   })
@@ -45,7 +52,7 @@ describe('a summary of key indexes', () => {
   it('counts as missing if it has another tag, or is damaged', async () => {
     expect(await storage.keys.searchSummary({ ...summary, tag: 10 }, [7])).to.equal(undefined)
     const file = storage.memory.bytes(paths()[0]!)
-    file[file.length - 8]! ^= 1
+    file[24]! ^= 1
 
     expect(await storage.keys.searchSummary(summary, [7])).to.equal(undefined)
   })
@@ -67,6 +74,50 @@ describe('a summary of key indexes', () => {
     expect((await storage.keys.search(segment, TAG, [7]))!(7)).to.deep.equal(pairs([7, 0]))
   })
 
+  it('has the times of each segment, and loses that of an erased record together with the index', async () => {
+    const timesIn = (bounds: Uint32Array | undefined): number[] =>
+      [...bounds!.keys()].filter(at => at % 3 === 0).map(at => hashAt(bounds!, at))
+    expect(timesIn(await storage.keys.timesOfSummary(summary))).to.deep.equal([0, TIME_END, 1_000, 2_000])
+    await storage.erase(segment, [{ from: 38, to: 39 }])
+    storage = await storage.reopen()
+
+    expect(timesIn(await storage.keys.timesOfSummary(summary))).to.deep.equal([0, TIME_END, 1_000, TIME_END])
+    expect(timesIn(await storage.keys.timesOf(segment))).to.deep.equal([1_000, TIME_END])
+  })
+
+  it('loses the time of an erased record that has no key', async () => {
+    await storage.keys.write(segment, { ...FORM, tag: 6 }, async () => ({ ...await index(), chunks: [] }))
+    await storage.keys.summarize(summary, [undefined, segment], 6)
+    await storage.erase(segment, [{ from: 38, to: 39 }])
+    const time = Buffer.from(pairs([2_000, 1]).buffer)
+
+    expect(storage.memory.paths.filter(path => Buffer.from(storage.memory.bytes(path)).includes(time))).to.be.empty
+  })
+
+  it('has no times while an index lacks them, which is then written again', async () => {
+    const withoutTimes = { tag: 6, hasTimes: false }
+    await storage.keys.write(segment, withoutTimes, async () => ({ chunks: (await index()).chunks }))
+    await storage.keys.summarize(summary, [undefined, segment], 6)
+    storage = await storage.reopen()
+    expect(await storage.keys.searchSummary(summary, [7])).to.be.a('function')
+    expect([await storage.keys.timesOfSummary(summary), await storage.keys.timesOf(segment)])
+      .to.deep.equal([undefined, undefined])
+    await storage.keys.write(segment, { tag: 6, hasTimes: true }, index)
+
+    expect([paths(), await storage.keys.timesOf(segment)]).to.deep.equal([[], (await index()).times])
+  })
+
+  for (const [name, damage] of Object.entries({ changed: 4, 'counted wrongly': 32 })) {
+    it(`is removed by an erasure if the index's times are ${name}`, async () => {
+      const file = storage.memory.bytes(storage.memory.paths.find(path => path.endsWith('.keys'))!)
+      file[file.length - damage]! ^= 6
+      storage = await storage.reopen()
+      await storage.erase(segment, [{ from: 38, to: 39 }])
+
+      expect(storage.memory.paths.filter(path => /keys|summary/.test(path))).to.deep.equal([])
+    })
+  }
+
   it('is removed by an erasure if the index is damaged, which alone tells the erased hashes', async () => {
     storage.memory.bytes(storage.memory.paths.find(path => path.endsWith('.keys'))!).fill(0, 24)
     await storage.erase(segment, [{ from: 38, to: 39 }])
@@ -77,7 +128,7 @@ describe('a summary of key indexes', () => {
   const CHANGES: Record<string, () => Promise<unknown>> = {
     removed: async () => await storage.remove(segment),
     quarantined: async () => await storage.quarantine(segment),
-    'indexed with other headers': async () => await storage.keys.write(segment, TAG + 1, index)
+    'indexed with other headers': async () => await storage.keys.write(segment, { ...FORM, tag: TAG + 1 }, index)
   }
   for (const [name, change] of Object.entries(CHANGES)) {
     it(`is removed when a segment is ${name}, even while the summary is being built`, async () => {
@@ -144,8 +195,8 @@ describe('a summary of key indexes', () => {
     const indexes = new KeyFiles('.keys', options)
     const summaries = new KeySummaries(indexes, options, 4_096)
     const hashes = Array.from({ length: 5_000 }, (_, at) => indexHashOf(keyTerm(fromText(`key ${at}`)).digest))
-    await indexes.write('large', TAG, () => [...hashes, ...hashes].map((hash, at) => pairs([hash, at])))
-    await indexes.write('small', TAG, () => hashes.slice(0, 10).map((hash, at) => pairs([hash, at])))
+    await indexes.write('large', FORM, () => [...hashes, ...hashes].map((hash, at) => pairs([hash, at])))
+    await indexes.write('small', FORM, () => hashes.slice(0, 10).map((hash, at) => pairs([hash, at])))
     await summaries.build('all', 1, { tag: TAG, paths: ['small', 'large'] })
     const bucketOf = (await summaries.files.search('all', 1, hashes))!
     const segmentsWith = (hash: number): number[] => {

@@ -317,7 +317,9 @@ describe('a packed segment', () => {
   it('gives its key index up if the disk has no other room', async () => {
     fill(store)
     await seal(store)
-    await storage.keys.write(segment, 0, async () => [new Uint32Array(3_000).fill(7)])
+    await storage.keys.write(segment, { tag: 0, hasTimes: false }, async () => ({
+      chunks: [new Uint32Array(3_000).fill(7)]
+    }))
     const { length } = fileOf(storage, 'keys')
     Object.assign(storage.memory, { room: () => ({ freeBytes: 0, totalBytes: 0 }) })
     storage = await storage.reopen()

@@ -14,9 +14,9 @@ import { checkEncoded, checkFormat, FORMAT_WORDS, parseFormat, valueOf } from '.
 import { UsageError } from '../syntax/usage-error.js'
 import { authorOption, authorOptionsOf } from '../options/authors.js'
 import { onlyGiven } from '../../base/undefined-options.js'
-import { selectHeaderOption, whereOf } from '../options/record-selection.js'
+import { selectHeaderOption, whereJsonOption, whereOf } from '../options/record-selection.js'
 import type { Settings } from '../../chain/index.js'
-import type { Client, From, Read, ReadBatch, Stream, StreamRecord, WhereClause } from '../../api/surface.js'
+import type { Client, From, PagedRead, Read, ReadBatch, Stream, StreamRecord, Where } from '../../api/surface.js'
 import type { ArchiveArguments } from './backup/from-archive.js'
 import type { Definition } from '../command.js'
 import type { Syntax } from '../syntax/syntax.js'
@@ -36,7 +36,7 @@ function withArchiveOptions (cli: Syntax): Syntax<ArchiveArguments> {
       textOption('with --archive: read a history that a restore has cut off; its plan prints this token', checkToken)
     )
     .requires('history', 'archive')
-    .conflicts('archive', 'partition', 'record-key', 'header', 'last')
+    .conflicts('archive', 'partition', 'record-key', 'header', 'where', 'last')
 }
 
 /** Defines `read` or `follow`, which differ in where they start and whether they end. */
@@ -52,6 +52,8 @@ export function readingCommand (words: string, describe: string, follow: boolean
           textOption('only the records with this key, without a scan; the stream needs --key-index')
         )
         .option('header', selectHeaderOption)
+        .option('where', whereJsonOption)
+        .conflicts('where', 'record-key', 'header')
         .option('author', authorOption)
         .option('from', {
           ...positionOption('first record to read'),
@@ -63,10 +65,10 @@ export function readingCommand (words: string, describe: string, follow: boolean
           'last',
           numberOption(
             { min: 0, max: Number.MAX_SAFE_INTEGER, unit: 'records', whole: true },
-            'number of records before the end to start at; with partitions, the newest ones of all'
+            'only this many records before the end, or before --until; with partitions, the newest ones of all'
           )
         )
-        .conflicts('after', 'from', 'last').conflicts('last', 'from')
+        .conflicts('after', 'from', 'last')
         .option('limit', {
           ...numberOption(
             { min: 0, max: Number.MAX_SAFE_INTEGER, unit: 'records', whole: true },
@@ -102,7 +104,7 @@ export function readingCommand (words: string, describe: string, follow: boolean
       })
     },
     run: given => {
-      const where = whereOf(given)
+      const where = given.where ?? whereOf(given)
       return async ({ client, terminal, output }) => {
         await read(client, { ...given, name: given.stream, where, follow }, terminal, output)
       }
@@ -133,8 +135,8 @@ interface ReadArguments {
   readonly name: string
   readonly partition?: number
   readonly recordKey?: string
-  /** what `--record-key` and `--header` select together */
-  readonly where: WhereClause | undefined
+  /** what `--where` selects, or `--record-key` and `--header` together */
+  readonly where: Where | undefined
   readonly author?: readonly string[]
   /** where to start @default the start; the end with `follow` */
   readonly from?: From
@@ -142,7 +144,7 @@ interface ReadArguments {
   readonly until?: From
   /** instead: token of the last record that was read */
   readonly after?: string
-  /** instead: number of records before the end to start at */
+  /** the most records before the end */
   readonly last?: number
   /** maximum number of records, 0 for no limit */
   readonly limit: number
@@ -161,10 +163,10 @@ const ASKED_AT_ONCE = 16
 /** Prints the records of a stream as lines, as raw records preceded by their lengths, or as JSON objects. */
 async function read (client: Client, options: ReadArguments, terminal: Terminal, output: Output): Promise<void> {
   const { recordKey, where, until, after, last, limit, follow } = options
-  const from = after != null || last != null ? undefined : options.from ?? (follow ? 'end' : 'start')
+  const from = after != null || last != null ? options.from : options.from ?? (follow ? 'end' : 'start')
   const { interrupt: signal } = terminal
 
-  let merged: Read<unknown> | undefined
+  let merged: PagedRead<unknown> | undefined
 
   try {
     const opened = await openSelected(client, options, signal)
@@ -175,9 +177,6 @@ async function read (client: Client, options: ReadArguments, terminal: Terminal,
     // a position from the time when the stream had one partition stays valid
     if (stream.parts.counts[0]! > 1 && (after != null || typeof from === 'number' || typeof until === 'number')) {
       onePartition(stream, after != null ? '--after' : 'A height')
-    }
-    if (where != null && last != null) {
-      onePartition(stream, '--last with --header')
     }
     const place = follow && from === 'end' ? await endAt(stream, terminal) : from
     if (follow) {
@@ -200,6 +199,9 @@ async function read (client: Client, options: ReadArguments, terminal: Terminal,
     const isEmpty = await print(batches, stream.settings, options, terminal, output) === 0
     if (terminal.stdout.destroyed) {
       return
+    }
+    if (merged.previous != null && !follow) {
+      output.say({ event: 'previous', until: merged.previous }, [`for earlier records, use --until ${merged.previous}`])
     }
     if (isEmpty && place === 'end' && limit > 0) {
       output.say({ event: 'nothing', from: place }, [

@@ -13,7 +13,7 @@ import { onlyGiven } from '../../base/undefined-options.js'
 import { ERASURE_HEADER } from '../../chain/records/erasure-tombstone.js'
 import { canSign } from '../authors/signing.js'
 import { ANY_HORIZON } from '../read/stream-reads.js'
-import { selectionOf } from '../selection.js'
+import { untimedSelectionOf } from '../selection.js'
 import type { Selector } from '../../chain/records/selector.js'
 import type { OptionTable } from '../../base/options.js'
 import type { Height } from '../../chain/index.js'
@@ -113,7 +113,7 @@ export async function eraseWhere (
   where: unknown,
   options?: EraseWhereOptions
 ): Promise<StreamErasure[]> {
-  const { selector } = selectionOf(where, 'eraseWhere: where')
+  const { selector } = untimedSelectionOf(where, 'eraseWhere: where')
   const { asEvents, delayMs, signal } = ERASE_WHERE_OPTIONS.of(options)
   const erase = { delayMs, reference: options?.reference, signal }
   if (selector.some(clause => clause.length === 0)) {

@@ -138,7 +138,8 @@ export class AuthorCheck {
         const batch = whole.between(from, whole.to).first(left)
         const rejections = await this.rejectedAmong([...batch.records()], batch, signal)
         for (const rejected of rejections) {
-          if (from < rejected.block.height) {
+          // The first part tells where the read has begun, even if it is empty.
+          if (from < rejected.block.height || from === whole.from) {
             yield batch.between(from, rejected.block.height)
           }
           await this.report(rejected, options, signal)

@@ -1,4 +1,5 @@
 import { ANY_HORIZON } from '../read/stream-reads.js'
+import { hasTimes, withoutTimes } from '../../chain/records/selector.js'
 import { AuthorCheck } from './author-check.js'
 import type { Clock } from '../../base/clock.js'
 import type { Height, Settings, StreamId } from '../../chain/index.js'
@@ -50,13 +51,15 @@ export class PartitionAuthors {
   checkFor (plan: AuthorPlan): AuthorCheck {
     const { id, settings, context } = this.#partition
     const reads = this.#readsWith(plan.trust)
+    const selector = withoutTimes(plan.selector ?? [[]])
+    const isOfAll = selector.some(clause => clause.length === 0)
     const past: CheckedRecords = {
       id,
       settings,
       mayEraseUntil: context.mayEraseUntil,
       clock: this.#clock,
       heightAt: async (time, signal) => await reads.heightAt(1000 * time.getTime(), false, signal),
-      read: (...range) => plan.selector == null ? this.#readAll(reads, ...range) : this.#readSelected(plan, ...range)
+      read: (...range) => isOfAll ? this.#readAll(reads, ...range) : this.#readSelected({ ...plan, selector }, ...range)
     }
 
     return new AuthorCheck(past, plan.authors)
@@ -94,14 +97,16 @@ export class PartitionAuthors {
     signal: AbortSignal
   ): AsyncGenerator<SelectedBatch, void, undefined> {
     const check = this.checkFor(plan)
+    // A copy may have another own time than its original, so such a read doesn't see all that the check needs.
+    const hasGaps = hasTimes(plan.selector ?? [])
     let from: Height | undefined
-    for await (const { blocks, to, horizon } of batches) {
-      for (const block of blocks) {
-        const accepted = await check.filter([block], plan, signal, from)
+    for await (const batch of batches) {
+      for (const block of batch.blocks) {
+        const accepted = await check.filter([block], plan, signal, hasGaps ? undefined : from)
         from = block.height + 1
-        yield { blocks: accepted, to: from, horizon }
+        yield { ...batch, blocks: accepted, to: from }
       }
-      yield { blocks: [], to, horizon }
+      yield { ...batch, blocks: [] }
     }
   }
 

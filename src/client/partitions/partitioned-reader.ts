@@ -15,7 +15,8 @@ import { Options } from '../../base/options.js'
 import { WINDOW_BYTES } from '../../protocols/wire/window.js'
 import { BlockGenerator } from '../read/block-generator.js'
 import { firstCountOf } from './partitions.js'
-import { isHeights, position } from './position.js'
+import { LastRecords } from './last-records.js'
+import { formatHeights, isHeights, position } from './position.js'
 import {
   checkedRange,
   checkStart,
@@ -34,7 +35,7 @@ import type { ReadOptions } from '../read/read-options.js'
 import type { Partition } from '../partition.js'
 import type { Partitions } from './partitions.js'
 import type { ReadBatch } from '../read/survivor-batch.js'
-import type { ExactPosition, Heights, Place, Read } from './position.js'
+import type { ExactPosition, Heights, PagedRead, Place } from './position.js'
 import type { From } from '../validators.js'
 
 /**
@@ -95,6 +96,8 @@ export class StreamReader<V = unknown> {
   #current: { readonly batch: ReadBatch, readonly blocks: ReturnType<ReadBatch['records']> } | undefined
   /** the position until the read has a cursor */
   #start: ExactPosition | undefined
+  /** with `last`: where the page before this one ends */
+  #previous: ExactPosition | undefined
 
   /** @throws {InvalidArgumentError} naming the invalid option of the call */
   constructor (partitions: Partitions, call: keyof typeof OPTIONS, options: ReadOptions | undefined) {
@@ -109,7 +112,7 @@ export class StreamReader<V = unknown> {
   }
 
   /** Returns the read as batches. If this reader was created for `frames`, all batches are `VerifiedBatch`es. */
-  batches (): Read<ReadBatch<V>> {
+  batches (): PagedRead<ReadBatch<V>> {
     return this.#withPosition(
       this.#partitions.context.calls.iterate(
         this.#options.signal,
@@ -118,7 +121,7 @@ export class StreamReader<V = unknown> {
     )
   }
 
-  records (): Read<StreamRecord<V>> {
+  records (): PagedRead<StreamRecord<V>> {
     const take = (batch: ReadBatch): { records: () => ReturnType<ReadBatch<V>['records']> } => {
       const blocks = this.#typed(batch).records()
       this.#current = { batch, blocks }
@@ -146,7 +149,7 @@ export class StreamReader<V = unknown> {
     return (schema == null ? batch : batch.withSchema(schema)) as ReadBatch<V>
   }
 
-  #withPosition<T> (values: AsyncGenerator<T, void, undefined>): Read<T> {
+  #withPosition<T> (values: AsyncGenerator<T, void, undefined>): PagedRead<T> {
     const get = (): ExactPosition | undefined => {
       const heights = this.#heights()
       const { batch, blocks } = this.#current ?? {}
@@ -156,7 +159,9 @@ export class StreamReader<V = unknown> {
       return heights.length === 0 ? this.#start : this.#partitions.positionOf(heights)
     }
 
-    return Object.defineProperty(values, 'position', { get }) as Read<T>
+    return Object.defineProperties(values, { position: { get }, previous: { get: () => this.#previous } }) as PagedRead<
+      T
+    >
   }
 
   #heights (): Heights & Array<Height | undefined> {
@@ -180,6 +185,8 @@ export class StreamReader<V = unknown> {
       for await (const batch of withCheckedHeights(partition, heights, batches, signal)) {
         if (this.#cursors.length === 0) {
           this.#add(partition, batch.from, horizon, undefined)
+          const hasEarlier = start.last != null && batch.from > (heights.from ?? 0)
+          this.#previous = hasEarlier && batch.from !== heights.until ? batch.from : undefined
         }
         this.#left -= this.#left === Infinity ? 0 : batch.count
         this.#advance(this.#cursors[0]!, batch)
@@ -202,9 +209,13 @@ export class StreamReader<V = unknown> {
     const { after, last, until = 'end' } = this.#options
     const from = this.#options.from as From | undefined
     if (from === 'end' || last === 0) {
-      this.#start = await partition.heightOfBound(from ?? until as From, this.#options, signal)
+      this.#start = await partition.heightOfBound(last === 0 ? until as From : 'end', this.#options, signal)
       // A range that begins at the end is empty, and not invalid, if it ends earlier.
       return { from: Math.min(this.#start, heightIn(until) ?? Infinity) }
+    }
+    if (last != null) {
+      const hasFloor = from != null && from !== 'start'
+      return { from: hasFloor ? await partition.heightOfBound(from, this.#options, signal) : undefined, last }
     }
     if (after != null) {
       this.#start = await partition.heightOfBound(after, this.#options, signal) + 1
@@ -212,7 +223,7 @@ export class StreamReader<V = unknown> {
       this.#start = from instanceof Date ? from.toISOString() : from
     }
 
-    return { from, after, last }
+    return { from, after }
   }
 
   #advance (cursor: Cursor, batch: ReadBatch): void {
@@ -296,31 +307,20 @@ export class StreamReader<V = unknown> {
    * their times.
    */
   async #startsOfLast (last: number, signal: AbortSignal): Promise<Heights> {
-    const { until = 'end', fresh, node, trust } = this.#options
-    const ends = await this.#partitions.heightsOfBound(until, this.#options, signal)
-    const starts = ends.map(end => end ?? 0)
-    const runs = await this.#partitions.each(async (stream, partition) => {
-      const runs: Array<{ partition: number, timestamp: number, from: Height, to: Height }> = []
-      for await (
-        const batch of stream[this.#call](onlyGiven({ last, until: starts[partition], fresh, node, trust, signal }))
-      ) {
-        for (const { height, timestamp } of batch.records()) {
-          const run = runs.at(-1)
-          if (run?.timestamp === timestamp && run.to === height) {
-            run.to++
-          } else {
-            runs.push({ partition, timestamp, from: height, to: height + 1 })
-          }
-        }
+    const { from = 'start', until = 'end', fresh, node, trust } = this.#options
+    const partitions = this.#partitions
+    const floors = await partitions.heightsOfBound(from, this.#options, signal)
+    const ends = (await partitions.heightsOfBound(until, this.#options, signal)).map(end => end ?? 0)
+    const newest = new LastRecords()
+    await partitions.each(async (stream, partition) => {
+      const until = ends[partition]!
+      const from = floors[partition] && Math.min(floors[partition], until)
+      for await (const batch of stream[this.#call](onlyGiven({ from, last, until, fresh, node, trust, signal }))) {
+        newest.add(partition, batch.records())
       }
-      return runs
     })
-    let left = last
-    for (const { partition, from, to } of runs.flat().sort((a, b) => b.timestamp - a.timestamp || b.from - a.from)) {
-      const count = Math.min(left, to - from)
-      starts[partition] = count > 0 ? to - count : starts[partition]!
-      left -= count
-    }
+    const { starts, isFull } = newest.startsOf(last, ends)
+    this.#previous = isFull ? formatHeights(starts, partitions.base) : undefined
 
     return starts
   }

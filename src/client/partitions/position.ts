@@ -31,6 +31,16 @@ export interface Read<T> extends AsyncGenerator<T, void, undefined> {
   readonly position: ExactPosition | undefined
 }
 
+/** A read that may have the option `last`. */
+export interface PagedRead<T> extends Read<T> {
+  /**
+   * Once a read with `last` has ended: where the page before it ends. Pass it as `until`, with the same other options.
+   * It is undefined if no earlier record remains. If the records fill their pages exactly, or the stream is trimmed,
+   * the earliest page may be empty.
+   */
+  readonly previous: ExactPosition | undefined
+}
+
 /** The heights of a position, by partition. The height is undefined for a partition that is at its start. */
 export type Heights = ReadonlyArray<Height | undefined> & {
   /**

@@ -38,9 +38,9 @@ export interface ReadOptions extends TrustOption, AuthorOptions {
    */
   readonly after?: string | undefined
   /**
-   * Use this instead of `from` to read this number of records before `until`, or before the current end. With several
-   * partitions, these are the newest records of the whole stream by their times. To find them, the client reads that
-   * many records from each partition.
+   * Reads only this number of records before `until`, or before the current end, and none before `from`. The read's
+   * `previous` is the `until` of the page before. With several partitions, these are the newest records of the whole
+   * stream by the times at which they were written. To find them, the client reads that many from each partition.
    */
   readonly last?: number
   /** The position to stop before. It fails as `from` does. @default the end */
@@ -79,8 +79,9 @@ export interface StreamOptions extends ReadOptions {
    */
   readonly key?: NonNullable<RecordData['key']>
   /**
-   * reads only the records that match, such as `{ headers: { customer: 'c7' } }`. A majority of the copies confirms
-   * that none is missing. `last` and `limit` count only these records. It can't be combined with `key`
+   * reads only the records that match, such as `{ headers: { customer: 'c7' }, time: { from: '2030-01-31' } }`. A
+   * majority of the copies confirms that none is missing. `last` and `limit` count only these records. It can't be
+   * combined with `key`
    * @default all records
    */
   readonly where?: Where
@@ -135,13 +136,13 @@ export function checkedRange<
   return options
 }
 
-/** @throws {InvalidArgumentError} if several options define the start */
+/** @throws {InvalidArgumentError} if another option sets the start besides `after` */
 export function checkStart (
   options: { readonly from?: unknown, readonly after?: string, readonly last?: number }
 ): void {
-  const given = (['from', 'after', 'last'] as const).filter(name => options[name] != null)
-  if (given.length > 1) {
-    throw new InvalidArgumentError(`${given.join(' and ')} can't be combined: each sets where the read starts`)
+  const other = (['from', 'last'] as const).find(name => options[name] != null)
+  if (options.after != null && other != null) {
+    throw new InvalidArgumentError(`after and ${other} can't be combined: each sets where the read starts`)
   }
 }
 

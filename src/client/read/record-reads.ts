@@ -41,7 +41,8 @@ export class RecordReads extends StreamReads {
     const until = plan.until == null ? undefined : await this.heightOfBound(plan.until, plan, signal)
     let at: From = after ?? from
     if (after == null && last != null) {
-      at = await this.heightOfLast(last, { until, fresh: plan.fresh }, signal)
+      const height = await this.heightOfLast(last, { until, fresh: plan.fresh }, signal)
+      at = await this.notBefore(from, height, until, signal)
     } else if (after == null && from === 'start') {
       at = this.#context.kept?.height ?? 0
     }

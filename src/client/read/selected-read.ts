@@ -5,6 +5,7 @@ import { inParallel } from '../../base/in-parallel.js'
 import { Options } from '../../base/options.js'
 import { partitionCountOf, wholeNameOf } from '../../chain/index.js'
 import { checkPlacedKeys } from '../../protocols/find/service.js'
+import { LastRecords } from '../partitions/last-records.js'
 import { formatHeights, isHeights, needsPartition, position } from '../partitions/position.js'
 import { partitionsOfKeys, selectionOf, selectionOfKey } from '../selection.js'
 import { BlockGenerator } from './block-generator.js'
@@ -13,10 +14,10 @@ import type { Height } from '../../chain/index.js'
 import type { Selector } from '../../chain/records/selector.js'
 import type { AuthoredPartition, PartitionAuthors } from '../authors/partition-authors.js'
 import type { Calls } from '../calls.js'
-import type { ExactPosition, Heights, Place, Read } from '../partitions/position.js'
+import type { ExactPosition, Heights, PagedRead, Place } from '../partitions/position.js'
 import type { Schema } from '../schema.js'
 import type { StreamRecord } from './stream-record.js'
-import type { KeyedSource, SelectedBatch } from './key-read.js'
+import type { KeyedSource, SelectedBatch, SelectedRange } from './key-read.js'
 import type { StreamOptions } from './read-options.js'
 
 /** the most partitions that are searched concurrently, unless the read follows the stream */
@@ -47,7 +48,7 @@ export function readSelected<V> (
   all: readonly SelectablePartition[],
   given: StreamOptions | undefined,
   schema?: Schema
-): Read<StreamRecord<V>> {
+): PagedRead<StreamRecord<V>> {
   const options = SELECTED_OPTIONS.of(given)
   const { key, where, from, until } = options
   if (key != null && where != null) {
@@ -78,14 +79,11 @@ function checkNamedPartitions (place: Place | undefined, { settings }: Selectabl
   }
 }
 
-function checkForSeveral ({ from, until, after, last }: SelectedOptions): void {
+function checkForSeveral ({ from, until, after }: SelectedOptions): void {
   const isOfOne = (place: Place | undefined): boolean =>
     typeof place === 'number' || (typeof place === 'string' && place !== 'start' && place !== 'end')
   if ([from, until, after].some(isOfOne)) {
     throw needsPartition('stream: a height or a token')
-  }
-  if (last != null) {
-    throw needsPartition('stream: a read with both where and last')
   }
 }
 
@@ -104,9 +102,18 @@ class SelectedBlocks<V> extends BlockGenerator<StreamRecord<V>> {
   get position (): ExactPosition | undefined {
     return this.#reader.position()
   }
+
+  get previous (): ExactPosition | undefined {
+    return this.#reader.previous
+  }
 }
 
+/** The options of one partition's read that say where it begins and ends. */
+type Bounds = Pick<SelectedOptions, 'from' | 'until' | 'last'>
+
 class SelectedReader<V> {
+  /** with `last`: where the page before this one ends */
+  previous: ExactPosition | undefined
   readonly #partitions: readonly SelectablePartition[]
   readonly #selector: Selector
   readonly #options: SelectedOptions
@@ -136,7 +143,7 @@ class SelectedReader<V> {
 
     return first.context.calls.iterate(
       this.#options.signal,
-      signal => this.#partitions.length === 1 ? this.#read(first, this.#options.from, signal) : this.#merge(signal)
+      signal => this.#partitions.length === 1 ? this.#read(first, this.#options, signal) : this.#merge(signal)
     )
   }
 
@@ -152,31 +159,40 @@ class SelectedReader<V> {
 
   async *#read (
     partition: SelectablePartition,
-    start: Place | undefined,
+    bounds: Bounds,
     signal: AbortSignal
   ): AsyncGenerator<SelectedItems<V>, void, undefined> {
-    const { until: end, after, last, follow, fresh, node, trust, authors, onRejected } = this.#options
+    const { after, follow, trust, authors, onRejected } = this.#options
     const selector = this.#selector
     const number = numberOf(partition)
-    const from = isHeights(start) ? start[number] : start
-    const until = isHeights(end) ? end[number] ?? 'start' : end
-    const horizon = (isHeights(start) ? start.horizons?.[number] : undefined) ?? this.#options.horizon
-    this.#horizons[number] = horizon
+    const range = this.#rangeOf(number, bounds)
+    this.#horizons[number] = range.horizon
     const limit = authors == null ? this.#options.limit : 0
-    let batches = partition.select(
-      selector,
-      { from, until, after, last, follow, limit, fresh, horizon, node, trust },
-      signal
-    )
+    let batches = partition.select(selector, { ...range, after, follow, limit }, signal)
     if (authors != null) {
       batches = partition.authors.ofSelected(batches, { authors, onRejected, trust, selector }, signal)
     }
     for await (const batch of batches) {
       this.#horizons[number] ??= batch.horizon
+      this.previous ??= batch.previous
       yield { records: () => this.#take(batch, number) }
       if (this.#left === 0) {
         return
       }
+    }
+  }
+
+  #rangeOf (partition: number, { from, until, last }: Bounds): SelectedRange {
+    const { fresh, node, trust, horizon } = this.#options
+
+    return {
+      from: isHeights(from) ? from[partition] : from,
+      until: isHeights(until) ? until[partition] ?? 'start' : until,
+      horizon: (isHeights(from) ? from.horizons?.[partition] : undefined) ?? horizon,
+      last,
+      fresh,
+      node,
+      trust
     }
   }
 
@@ -197,10 +213,16 @@ class SelectedReader<V> {
   async *#merge (outer: AbortSignal): AsyncGenerator<SelectedItems<V>, void, undefined> {
     const reading = new AnySignal(outer)
     try {
-      const starts = await this.#starts(reading.signal)
+      const { from, until, last, follow } = this.#options
+      const page = last == null ? undefined : await this.#findLast(last, reading.signal)
+      const starts = page?.starts ?? await this.#starts(reading.signal)
       this.#heights.push(...starts)
-      const { from, follow } = this.#options
-      const reads = this.#partitions.map(one => this.#read(one, from instanceof Date ? from : starts, reading.signal))
+      const bounds = {
+        from: from instanceof Date && page == null ? from : starts,
+        until: page == null || follow ? until : page.ends,
+        last: undefined
+      }
+      const reads = this.#partitions.map(one => this.#read(one, bounds, reading.signal))
       for await (const batch of interleaved(reads, follow ? Infinity : SEARCHED_PARTITIONS_MAX)) {
         yield batch
         if (this.#left === 0) {
@@ -210,6 +232,25 @@ class SelectedReader<V> {
     } finally {
       reading.abort(new ClosedError('the read has ended'))
     }
+  }
+
+  /** Returns the heights between which the partitions have the newest `last` records of the whole stream. */
+  async #findLast (last: number, signal: AbortSignal): Promise<{ readonly starts: Heights, readonly ends: Heights }> {
+    const newest = new LastRecords()
+    const ends: Height[] = []
+    const horizons: Array<Height | undefined> = []
+    await inParallel(this.#partitions, SEARCHED_PARTITIONS_MAX, async partition => {
+      const number = numberOf(partition)
+      for await (const batch of partition.select(this.#selector, this.#rangeOf(number, this.#options), signal)) {
+        newest.add(number, batch.blocks)
+        ends[number] = batch.to
+        horizons[number] = batch.horizon
+      }
+    })
+    const { starts, isFull } = newest.startsOf(last, ends)
+    this.previous = isFull ? formatHeights(starts) : undefined
+
+    return { starts: Object.assign(starts, { horizons }), ends }
   }
 
   /** Returns where each partition's read begins, so that the position is right before all of them have answered. */

@@ -288,7 +288,7 @@ export class StreamReads {
     const until = before == null ? undefined : await this.heightOfBound(before, { follow, fresh }, signal)
     const start = last == null
       ? after ?? from
-      : await this.#heightOfLast(last, { until, fresh }, signal).then(({ from }) => from)
+      : await this.notBefore(from, (await this.#heightOfLast(last, { until, fresh }, signal)).from, until, signal)
     const waitMs = follow ? Number.POSITIVE_INFINITY : 0
     let height: Height | undefined
     const onPlace: ReadPlan['onPlace'] = place => {
@@ -416,6 +416,18 @@ export class StreamReads {
     return missing === 0 || from === 0
       ? from
       : await this.heightOfEarlier(missing, { ...range, until: Math.min(from, range.until ?? from) }, signal)
+  }
+
+  /** Returns where a read with `last` begins, given where it would begin without `from`. @throws as `heightOf` */
+  protected async notBefore (
+    from: From,
+    height: Height,
+    until: Height | undefined,
+    signal: AbortSignal
+  ): Promise<Height> {
+    const floor = from === 'start' ? 0 : await this.heightOf(from, undefined, signal)
+
+    return Math.min(Math.max(floor, height), until ?? Infinity)
   }
 
   /**

@@ -3,7 +3,7 @@ import { ID_HEADER, keyOfRecord } from '../../chain/index.js'
 import { CatenaryError, ClosedError, DeadlineError, InvalidArgumentError } from '../../base/errors.js'
 import { parseHeights } from '../partitions/position.js'
 import { isRetryable } from '../routing/attempts.js'
-import { selectionOf } from '../selection.js'
+import { untimedSelectionOf } from '../selection.js'
 import { resultIn } from './acked-batch.js'
 import { isPlainCall } from './append-call.js'
 import { bytesFor, transientBytesFor } from './record-input.js'
@@ -370,7 +370,7 @@ export class Appender<W extends Appending, R> {
 
 function checkedIfNone ({ where, from = 0 }: IfNone): AppendCall['ifNone'] {
   return {
-    selection: selectionOf(where, 'append: ifNone: where'),
+    selection: untimedSelectionOf(where, 'append: ifNone: where'),
     from: typeof from === 'number' ? from : parseHeights(from)!
   }
 }

@@ -7,6 +7,8 @@ export interface Search {
   readonly key: string
   /** `name=value` for the records with exactly this header, or a name for those with any value of it */
   readonly header: string
+  /** a selector as JSON, as in `read --where` */
+  readonly where: string
   readonly text: string
 }
 
@@ -51,6 +53,7 @@ export function placeOf (hash: string): Place {
     from: given.get('from') ?? '',
     key: given.get('key') ?? '',
     header: given.get('header') ?? '',
+    where: given.get('where') ?? '',
     text: given.get('text') ?? ''
   }
 

@@ -18,9 +18,10 @@ import type { StreamPageProps } from './stream-page-props.js'
 const KEY_STEP = 8
 /** A UUID fits into this many characters. */
 const KEY_CHARACTERS_MAX = 40
+const WHERE_EXAMPLE = '{"key":["ada","alan"],"time":{"from":"2030-01-31"}}'
 
 export function Blocks (
-  { stream, place, state, go, setUtc, stopSearch }: StreamPageProps & { readonly stream: StreamView }
+  { stream, place, state, go, setUtc, stopSearch, exportSearch }: StreamPageProps & { readonly stream: StreamView }
 ): JSX.Element {
   const { isUtc } = state
   const { search, skipped, whole, settings: { content } } = stream
@@ -38,11 +39,21 @@ export function Blocks (
   return (
     <section aria-labelledby='blocks'>
       <h2 id='blocks'>Records</h2>
-      <SearchForm key={JSON.stringify(place.search)} place={place} isRecord={isRecord} go={go} />
+      <SearchForm key={JSON.stringify(place.search)} place={place} settings={stream.settings} go={go} />
       <p class='quiet' role='status'>
         {isHeld ? 'The list waits while the pointer is over it.' : statusOf(stream, place.search)}{' '}
-        {search?.done === false ? <button type='button' onClick={stopSearch}>Stop</button> : ''}
+        {search?.done === false ? <button type='button' onClick={stopSearch}>Stop</button> : ''}{' '}
+        {place.search == null || rows.length === 0
+          ? ''
+          : (
+            <button type='button' disabled={state.isExporting} onClick={exportSearch}>
+              {state.isExporting ? 'Exporting …' : 'Export all matches'}
+            </button>
+          )}
       </p>
+      {state.failed.export == null
+        ? ''
+        : <p class='lacking' role='alert'>Could not export the records: {state.failed.export.message}</p>}
       {whole == null || whole.read === whole.partitions
         ? ''
         : (
@@ -164,12 +175,13 @@ function statusOf ({ rows, search, isSample }: StreamView, wanted: Search | unde
 }
 
 function SearchForm (
-  { place, isRecord, go }: Pick<StreamPageProps, 'place' | 'go'> & { readonly isRecord: boolean }
+  { place, settings, go }: Pick<StreamPageProps, 'place' | 'go'> & Pick<StreamView, 'settings'>
 ): JSX.Element {
   const { search } = place
+  const isRecord = settings.content === 'records'
   const submit = (event: TargetedSubmitEvent<HTMLFormElement>): void => {
     event.preventDefault()
-    const wanted = { from: '', key: '', header: '', text: '', ...textsOf(event.currentTarget) }
+    const wanted = { from: '', key: '', header: '', where: '', text: '', ...textsOf(event.currentTarget) }
     go({ ...place, search: Object.values(wanted).every(value => value === '') ? undefined : wanted, token: undefined })
   }
 
@@ -198,6 +210,13 @@ function SearchForm (
               Header <input name='header' defaultValue={search?.header} placeholder='name=value' autocomplete='off' />
             </label>
           </>
+        )
+        : ''}
+      {settings.keyIndex === true
+        ? (
+          <label>
+            Where <input name='where' defaultValue={search?.where} placeholder={WHERE_EXAMPLE} autocomplete='off' />
+          </label>
         )
         : ''}
       <label>

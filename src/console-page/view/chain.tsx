@@ -162,7 +162,7 @@ function Box (
 ): JSX.Element {
   const shared = { class: `box ${kind}`, style: { minWidth: `${(WIDTH.least + share * WIDTH.more).toFixed(1)}rem` } }
   const title = <strong>{first === last ? count(first) : `${count(first)} – ${count(last)}`}</strong>
-  const search = { from: `${from}`, key: '', header: '', text: '' }
+  const search = { from: `${from}`, key: '', header: '', where: '', text: '' }
 
   if (kind === 'trimmed') {
     return (

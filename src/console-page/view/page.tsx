@@ -157,7 +157,7 @@ function Header (
     } else if (node != null) {
       go({ page: 'node', peerId: node.peerId })
     } else if (place.page === 'stream' && /^\d[\d,]*$/.test(name)) {
-      go({ ...place, search: { from: name, key: '', header: '', text: '' }, token: undefined })
+      go({ ...place, search: { from: name, key: '', header: '', where: '', text: '' }, token: undefined })
     } else if (name !== '') {
       go({ page: 'stream', name, search: undefined, token: undefined })
     }
@@ -239,6 +239,10 @@ function ConnectedStreamPage ({ state, place }: { readonly state: State, readonl
       }}
       saveProof={token => {
         ask({ type: 'prove', stream: place.name, token })
+      }}
+      exportSearch={() => {
+        ask({ type: 'export', stream: place.name, search: place.search! })
+        update({ ...state, isExporting: true, failed: { ...state.failed, export: undefined } })
       }}
       stopSearch={() => {
         ask({ type: 'stop' })
@@ -382,8 +386,8 @@ function verify (files: FileList | null | undefined): void {
 }
 
 /** Saves a file, as if the user had clicked a link to it. */
-function save (name: string, bytes: Uint8Array): void {
-  const href = URL.createObjectURL(new Blob([bytes as BlobPart], { type: 'application/json' }))
+function save (name: string, file: Blob): void {
+  const href = URL.createObjectURL(file)
   Object.assign(document.createElement('a'), { href, download: name }).click()
   setTimeout(() => {
     URL.revokeObjectURL(href)
@@ -416,7 +420,9 @@ worker.addEventListener('message', ({ data }: MessageEvent<FromWorker>) => {
   } else if (data.type === 'found') {
     go({ page: 'stream', name: data.name, search: undefined, token: data.token })
   } else if (data.type === 'proof') {
-    save(`record-${data.height}.proof.json`, data.file)
+    save(`record-${data.height}.proof.json`, new Blob([data.file as BlobPart], { type: 'application/json' }))
+  } else if (data.type === 'exported') {
+    save(`${data.stream}.jsonl`, data.file)
   }
   update(received(state, data))
 })

@@ -56,6 +56,7 @@ export interface State {
   readonly failed: Readonly<Partial<Record<Message<'failed'>['where'], Message<'failed'>>>>
   readonly proven: ProvenFile | undefined
   readonly check: FullCheck | undefined
+  readonly isExporting: boolean
   readonly isUtc: boolean
 }
 
@@ -92,6 +93,7 @@ export function initialState (place: Place): State {
     failed: {},
     proven: undefined,
     check: undefined,
+    isExporting: false,
     isUtc: false
   }
 }
@@ -180,7 +182,13 @@ export function received (state: State, message: FromWorker): State {
     case 'proven':
       return { ...state, proven: message }
     case 'failed':
-      return { ...state, failed: { ...failed, [message.where]: message } }
+      return {
+        ...state,
+        isExporting: state.isExporting && message.where !== 'export',
+        failed: { ...failed, [message.where]: message }
+      }
+    case 'exported':
+      return { ...state, isExporting: false }
   }
 }
 
@@ -206,6 +214,7 @@ export function moved (state: State, place: Place): State {
     failed: { connection, cluster },
     proven: undefined,
     check: isSame ? state.check : undefined,
+    isExporting: isSame && state.isExporting,
     group: undefined,
     metrics: undefined,
     values: isSame ? state.values : undefined,

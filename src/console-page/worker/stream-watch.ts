@@ -11,15 +11,16 @@ import {
   openStream,
   rethrowUnlessUnconfirmed
 } from './confirmed-or-linked.js'
-import { blocksOf, matcher, rowOf, searchedHeaderOf } from './rows.js'
+import { blocksOf, matcher, rowOf } from './rows.js'
+import { positionOf, whereOf } from './search-plan.js'
 import { LIVE_ROWS_MAX, TailSample } from './tail-sample.js'
 import { VerifiedBatch } from '../../client/read/stream-record.js'
 import { ANY_HORIZON } from '../../client/read/stream-reads.js'
-import { headerTerm } from '../../chain/records/selector.js'
-import { blocksOfPage, KeyFinder } from '../../client/read/key-finder.js'
+import { selectionOf } from '../../client/selection.js'
 import { settingRows } from '../../client/setting-rows.js'
 import type { Selector } from '../../chain/records/selector.js'
 import type { Recovery, Seal } from '../../chain/index.js'
+import type { SelectedRange } from '../../client/read/key-read.js'
 import type { Client } from '../../api/client.js'
 import type { ReadBatch } from '../../client/read/survivor-batch.js'
 import type { Partition, PartitionInfo } from '../../client/partition.js'
@@ -236,11 +237,11 @@ export class StreamWatch {
 
   async #find (search: Search): Promise<void> {
     const { from } = search
-    const { name, value } = searchedHeaderOf(search)
+    const where = whereOf(search, this.#stream.settings)
     const isWanted = matcher(search, this.#isRecord)
     this.#search = { done: false, isFull: false, blocks: 0, bytes: 0, at: 0 }
-    if (value != null && this.#stream.settings.indexedHeaders?.includes(name) === true) {
-      await this.#findIndexed([[headerTerm(name, value)]], from, isWanted)
+    if (where !== undefined) {
+      await this.#findIndexed(selectionOf(where, 'Where').selector, from, isWanted)
     } else if (from === '') {
       await this.#findBackward(isWanted)
     } else {
@@ -255,31 +256,48 @@ export class StreamWatch {
     this.#update()
   }
 
-  /** Asks the nodes' indexes for the records with a header, so that the page reads no others. */
+  /** Asks the nodes' indexes for the records of a selector, so that the page reads no others. */
   async #findIndexed (selector: Selector, start: string, isWanted: (block: StreamRecord) => boolean): Promise<void> {
     const signal = this.#signal
-    const newestFirst = !this.#isForward
-    const query = { selector, limit: ROWS_MAX, newestFirst, fresh: false }
-    let range: { from: number, to?: number } = {
-      from: newestFirst ? 0 : await this.#stream.heightOf(positionOf(start), { allowTrimmed: true, signal })
-    }
+    let range: SelectedRange = this.#isForward
+      ? { from: await this.#stream.heightOf(positionOf(start), { allowTrimmed: true, signal }), limit: ROWS_MAX }
+      : { last: ROWS_MAX }
     while (!isFull(this.#kept)) {
-      const { page, mark } = await confirmedOrLinked(async trust => ({
-        page: await new KeyFinder(this.#stream.context, { ...query, ...range, trust }).find(signal),
+      const { blocks, next, mark } = await confirmedOrLinked(async trust => ({
+        ...await this.#pageOf(selector, { ...range, trust }),
         mark: trust === 'majority' ? 'verified' as const : 'linked' as const
       }))
-      const blocks = blocksOfPage(page)
-      const at = blocks.at(-1)?.height
+      const at = blocks.at(this.#isForward ? -1 : 0)?.height
       const found = blocks.filter(isWanted).map((block): Kept => ({ height: block.height, block, mark }))
       this.#keep([...this.#kept, ...found].sort((a, b) => a.height - b.height))
       const bytes = blocks.reduce((sum, { data }) => sum + data.length, this.#search!.bytes)
       this.#search = { ...this.#search!, blocks: this.#search!.blocks + blocks.length, bytes, at }
       this.#update()
-      if (!page.hasMore) {
+      if (next == null) {
         return
       }
-      range = newestFirst ? { from: 0, to: at } : { from: at! + 1, to: page.end }
+      range = next
     }
+  }
+
+  /** Returns the first batch of a read forward, or the newest batches of a read backward, and the range after them. */
+  async #pageOf (
+    selector: Selector,
+    range: SelectedRange
+  ): Promise<{ readonly blocks: readonly StreamRecord[], readonly next: SelectedRange | undefined }> {
+    const batches = this.#stream.select(selector, { ...range, fresh: false, horizon: ANY_HORIZON }, this.#signal)
+    let kept: Array<Pick<Kept, 'block'>> = []
+    let until: number | undefined
+    for await (const { blocks, to, previous } of batches) {
+      if (this.#isForward && blocks.length > 0) {
+        return { blocks, next: { from: to, limit: ROWS_MAX } }
+      }
+      const all = [...kept, ...blocks.map(block => ({ block }))]
+      kept = limited(all, ROWS_MAX)
+      until = kept.length < all.length ? kept[0]!.block.height : until ?? previous
+    }
+
+    return { blocks: kept.map(({ block }) => block), next: until == null ? undefined : { until, last: ROWS_MAX } }
   }
 
   /** Searches from the end of the stream to its start, part by part. */
@@ -450,7 +468,7 @@ function isFull (kept: readonly Kept[]): boolean {
 }
 
 /** Drops the first blocks if there are too many, or if they keep too much memory. */
-function limited (kept: readonly Kept[], most: number): Kept[] {
+function limited<T extends Pick<Kept, 'block'>> (kept: readonly T[], most: number): T[] {
   let bytes = 0
   let count = 0
   while (count < Math.min(kept.length, most) && bytes <= KEPT_BYTES_MAX) {
@@ -459,9 +477,4 @@ function limited (kept: readonly Kept[], most: number): Kept[] {
   }
 
   return kept.slice(kept.length - count)
-}
-
-/** Returns the position that the user has typed: digits are a height, anything else is a token, a time or an age. */
-function positionOf (text: string): string | number {
-  return /^[\d,. ]+$/.test(text) ? Number(text.replaceAll(/\D/g, '')) : text.trim()
 }

@@ -10,6 +10,7 @@ import { counted } from '../view/format.js'
 import { ClusterWatch } from './cluster-watch.js'
 import { confirmedOrLinked, markOf, openStream, openWhole } from './confirmed-or-linked.js'
 import { connect, OtherClusterError } from './connect.js'
+import { exportSearch } from './export-search.js'
 import { Pages } from './pages.js'
 import { blocksOf, detailOf } from './rows.js'
 import { watchValues } from './table-values.js'
@@ -18,7 +19,7 @@ import { ANY_HORIZON } from '../../client/read/stream-reads.js'
 import { PartHandle } from '../../features/pipelines/client/pipeline-handle.js'
 import { shell } from '../../base/shell.js'
 import type { FromWorker, FullCheck, Invalid, Lineage, TableValues, ToWorker } from '../messages.js'
-import type { Place, StreamPlace } from '../view/address.js'
+import type { Place, Search, StreamPlace } from '../view/address.js'
 import type { Connected } from './connect.js'
 
 const RETRY_MS = 2_000
@@ -41,6 +42,7 @@ let visible: AbortController | undefined
 let openedStream = ''
 /** ends the verification of all blocks of a stream */
 let checking = new AbortController()
+let exporting = new AbortController()
 let verifiedBlocks = 0
 
 const postToPage = (message: FromWorker): void => {
@@ -205,6 +207,7 @@ function watch (place: Place): void {
   page.abort()
   if (place.page !== 'stream' || place.name !== openedStream) {
     checking.abort()
+    exporting.abort()
   }
   openedStream = place.page === 'stream' ? place.name : ''
   page = new AbortController()
@@ -261,6 +264,21 @@ async function prove (name: string, token: string): Promise<void> {
     postToPage({ type: 'proof', height, file: encodeProof(await stream.prove({ height })) })
   } catch (err) {
     await fail('proof', token, err, name)
+  }
+}
+
+async function exportRecords (name: string, search: Search): Promise<void> {
+  exporting.abort()
+  exporting = new AbortController()
+  const { signal } = exporting
+  try {
+    const { client } = await connected
+    const file = await exportSearch(await openWhole(client, name, signal), search, signal)
+    postToPage({ type: 'exported', stream: name, file })
+  } catch (err) {
+    if (!signal.aborted) {
+      await fail('export', name, err, name)
+    }
   }
 }
 
@@ -381,6 +399,9 @@ addEventListener('message', ({ data }: MessageEvent<ToWorker>) => {
       break
     case 'prove':
       void prove(data.stream, data.token)
+      break
+    case 'export':
+      void exportRecords(data.stream, data.search)
       break
     case 'check':
       void checkAll(data.name)

@@ -9,8 +9,17 @@ import { KeySummaries, summaryPathIn, summaryPathOf } from './key-summaries.js'
 import { keyOf, pathOf, STREAMS_FOLDER } from './segment-paths.js'
 import type { Height, HeightRange, SegmentId, StreamId } from '../../chain/index.js'
 import type { NodeState } from '../database/node-state.js'
-import type { KeyBuckets, KeyStore, KeySummary, NumberedIn, SegmentHeader } from '../segment-store.js'
+import type {
+  IndexContent,
+  IndexForm,
+  KeyBuckets,
+  KeyStore,
+  KeySummary,
+  NumberedIn,
+  SegmentHeader
+} from '../segment-store.js'
 import type { KeyFilesOptions } from './key-files.js'
+import type { TimeBounds } from './time-bounds.js'
 
 export interface DiskKeyStoreOptions extends KeyFilesOptions {
   readonly state: Pick<NodeState, 'keysErasedTo' | 'markKeysErased'>
@@ -88,16 +97,17 @@ export class DiskKeyStore implements KeyStore {
     await this.#removeKept([...this.#kept.between(stream, 0, before)])
   }
 
-  has (segment: SegmentId, tag?: number): boolean {
+  has (segment: SegmentId, form?: IndexForm): boolean {
     const path = this.#pathOf(segment)
 
-    return path != null && this.#indexes.has(path, tag)
+    return path != null && this.#indexes.has(path, form?.tag) &&
+      (form?.hasTimes !== true || this.#indexes.hasTimes(path))
   }
 
   async write (
     segment: SegmentId,
-    tag: number,
-    pairsOf: () => Promise<readonly Uint32Array[]>,
+    form: IndexForm,
+    contentOf: () => Promise<IndexContent>,
     keptAs?: NumberedIn
   ): Promise<void> {
     this.#options.checkOpen()
@@ -110,10 +120,10 @@ export class DiskKeyStore implements KeyStore {
       if (path == null) {
         throw new UnknownSegmentError(segment)
       }
-      if (await this.#indexes.search(path, tag, []) == null) {
-        const chunks = await pairsOf()
+      if (await this.#indexes.search(path, form.tag, []) == null || !this.has(segment, form)) {
+        const { chunks, times } = await contentOf()
         await this.remove(path)
-        await this.#indexes.write(path, tag, () => chunks)
+        await this.#indexes.write(path, { tag: form.tag, times }, () => chunks)
       }
     })
   }
@@ -126,6 +136,12 @@ export class DiskKeyStore implements KeyStore {
     const path = this.#pathOf(segment)
 
     return path == null ? undefined : await this.#indexes.search(path, tag, hashes)
+  }
+
+  async timesOf (segment: SegmentId): Promise<TimeBounds | undefined> {
+    const path = this.#pathOf(segment)
+
+    return path == null ? undefined : await this.#indexes.timesOf(path)
   }
 
   async erase (segment: SegmentId, baseHeight: Height, ranges: readonly HeightRange[]): Promise<void> {
@@ -162,6 +178,10 @@ export class DiskKeyStore implements KeyStore {
 
   async searchSummary (summary: KeySummary, hashes: readonly number[]): Promise<KeyBuckets | undefined> {
     return await this.#summaries.files.search(pathOfSummary(summary), summary.tag, hashes)
+  }
+
+  async timesOfSummary (summary: KeySummary): Promise<TimeBounds | undefined> {
+    return await this.#summaries.files.timesOf(pathOfSummary(summary))
   }
 
   /** Makes a segment's index a kept one. */

@@ -79,7 +79,7 @@ describe("the console's page", () => {
     const place = {
       page: 'stream',
       name: 'a/b?c',
-      search: { from: '10m', key: '', header: 'a=b', text: 'ä&b' },
+      search: { from: '10m', key: '', header: 'a=b', where: '{"key":"a"}', text: 'ä&b' },
       token: 'x.y'
     } as const
 

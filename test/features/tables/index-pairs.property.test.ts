@@ -6,6 +6,7 @@ import {
   candidatesOf,
   hashSelector,
   seekInBuckets,
+  seekTerms,
   STILL_SEARCHING
 } from '../../../src/features/tables/node/keys/candidates.js'
 import { indexedNamesOf, indexPairsOf, pureIndexPairsOf } from '../../../src/features/tables/node/keys/index-pairs.js'
@@ -75,7 +76,9 @@ describe('the pairs of a key index', () => {
         const expected = [...records.keys()].slice(from, to)
           .filter(ordinal => matches(selector, new RecordTerms(encodeRecord(records[ordinal]!))))
 
-        expect([...candidatesOf(hashSelector(selector), seekInBuckets(() => pairs), { from, to, newestFirst })])
+        expect([
+          ...candidatesOf(hashSelector(selector), seekTerms(seekInBuckets(() => pairs)), { from, to, newestFirst })
+        ])
           .to.deep.equal(newestFirst ? expected.reverse() : expected)
       }),
       RUNS
@@ -84,9 +87,11 @@ describe('the pairs of a key index', () => {
 
   it('let the caller pause during a long intersection without results', () => {
     const alternating = Uint32Array.from(Array.from({ length: 1_200 }, (_, at) => pairOf(1 + at % 2, at)).flat())
-    const both = { clauses: [[1, 2]], hashes: [1, 2], hasHeaders: true }
+    const both = { clauses: [[1, 2]], hashes: [1, 2], hasTimes: false, hasHeaders: true }
 
-    expect([...candidatesOf(both, seekInBuckets(() => alternating), { from: 0, to: 1_200, newestFirst: false })])
+    expect([
+      ...candidatesOf(both, seekTerms(seekInBuckets(() => alternating)), { from: 0, to: 1_200, newestFirst: false })
+    ])
       .to.deep.equal([STILL_SEARCHING, STILL_SEARCHING])
   })
 

@@ -43,6 +43,8 @@ export interface CalmOptions {
   readonly keys?: Keys
   /** only the operator has permissions @default false */
   readonly closed?: boolean
+  /** the cluster's first level @default the highest */
+  readonly level?: number
   /** The caller starts the machines, so it can prepare their disks. @default false */
   readonly isStopped?: boolean
   /** @default a new timeline */
@@ -113,7 +115,7 @@ export class CalmCluster implements World {
         addresses: []
       })),
       1_700_000_000_000_000,
-      { operators: [operator], open: options.closed !== true, level: LEVEL_MAX },
+      { operators: [operator], open: options.closed !== true, level: options.level ?? LEVEL_MAX },
       '0'.repeat(32),
       catalogReplication
     )

@@ -25,7 +25,7 @@ import type { KeyState } from './key-state.js'
 import type { KeyWrites } from './key-writes.js'
 
 /** the parameters that only a read of a whole stream has */
-const OF_WHOLE_STREAM = ['key', 'header', 'from', 'until', 'last']
+const OF_WHOLE_STREAM = ['key', 'header', 'where', 'from', 'until', 'last']
 
 /** A read whose caller may read its key. */
 interface KeyRead {

@@ -1,15 +1,14 @@
 /** Answers a request for the proofs of a range, with which a reader has to trust no node. */
-import { AnySignal } from '../../../base/abort.js'
-import { BusyError, ClosedError, InvalidArgumentError } from '../../../base/errors.js'
+import { BusyError } from '../../../base/errors.js'
 import { encodeProof, recoveryAround } from '../../../chain/index.js'
 import { chainOf } from '../../../chain/proofs/proof-blocks.js'
 import { proveRange } from '../../../client/read/prove-range.js'
 import { heightsToProve } from '../../../client/read/range-to-prove.js'
 import { demandOnePartition } from '../streams.js'
+import { longPoll } from './long-poll.js'
 import { PageReader, reserveRead } from './page-reader.js'
 import { endOf } from './partition-end.js'
-import { proofQueryOf } from './read-query.js'
-import { LONG_POLL_MS, WAITED } from './read-response.js'
+import { beyondEndError, proofQueryOf } from './read-query.js'
 import type { Run } from '../../../chain/heights.js'
 import type { Height, Proof } from '../../../chain/index.js'
 import type { Partition } from '../../../client/partition.js'
@@ -90,24 +89,15 @@ export class ProofReads {
     const { clock } = this.#runtime
     const { call: { caller: { client } }, signal } = read
     const options = { ...this.#parts, partition, selection: undefined, horizon: 0, client, read, clock, signal }
-    const waiting = new AnySignal(signal)
-    const disarm = clock.after(LONG_POLL_MS, () => waiting.abort(WAITED))
-    try {
-      for await (const { end, isClosed } of new PageReader(options).follow(height, waiting.signal)) {
+
+    return await longPoll(clock, signal, async waiting => {
+      for await (const { end, isClosed } of new PageReader(options).follow(height, waiting)) {
         if (end > height || isClosed) {
           return true
         }
       }
-    } finally {
-      disarm()
-      waiting.release()
-    }
-    // A stopping node answers as if the time were over, so that the client simply polls again.
-    if (!(signal.reason instanceof ClosedError)) {
-      signal.throwIfAborted()
-    }
-
-    return false
+      return false
+    })
   }
 
   async #isClosedAt (partition: Partition, height: Height, signal: AbortSignal): Promise<boolean> {
@@ -121,9 +111,7 @@ export class ProofReads {
 async function rangeOf (partition: Partition, query: ProofQuery, signal: AbortSignal): Promise<Run> {
   const { from, to, end } = await heightsToProve(partition, query, signal)
   if (from > end) {
-    throw new InvalidArgumentError(
-      `from is the height ${from}, but the stream ends at ${end}. Give a time as 2030-01-31T12:00Z`
-    )
+    throw beyondEndError(from, end)
   }
   const limited = from + (query.limit ?? Infinity)
   if (to <= limited) {

@@ -1,10 +1,10 @@
 /** Sends records in one of the protocol's three ways: up to the end, as a long poll, or as server-sent events. */
 import { createHash } from 'node:crypto'
-import { AnySignal } from '../../../base/abort.js'
-import { ClosedError, InvalidArgumentError } from '../../../base/errors.js'
+import { InvalidArgumentError } from '../../../base/errors.js'
 import { headerOf } from '../call.js'
 import { formatOffset } from '../format/offset.js'
 import { statusOf } from '../problem.js'
+import { longPoll } from './long-poll.js'
 import { hasRecords } from './page.js'
 import { positionHeaders } from './partition-end.js'
 import type { Clock } from '../../../base/clock.js'
@@ -15,8 +15,6 @@ import type { ResponseHeaders } from '../problem.js'
 import type { OpenRead } from './open-reads.js'
 import type { Delivery, Page } from './page.js'
 
-/** how long a long poll waits for a record, in ms */
-export const LONG_POLL_MS = 15_000
 /** how often a stream of events gets a comment, in ms. nginx ends a response after 60 s of silence */
 export const HEARTBEAT_MS = 15_000
 const HEARTBEAT = Buffer.from(':\n\n')
@@ -24,7 +22,6 @@ const HEARTBEAT = Buffer.from(':\n\n')
 const CURSORS_BEGAN_MS = Date.UTC(2024, 9, 9)
 const CURSOR_INTERVAL_MS = 20_000
 const ETAG_CHARACTERS = 22
-export const WAITED = new ClosedError('The long poll has waited long enough')
 
 type Position = Omit<Delivery, 'pages'>
 
@@ -87,11 +84,9 @@ export class ReadResponse {
   async sendFirst (follow: (waiting: AbortSignal) => AsyncIterable<Delivery>, limit = Infinity): Promise<void> {
     const { read, format, clock } = this.#options
     const { reply } = read.call
-    const waiting = new AnySignal(read.signal)
-    const disarm = clock.after(LONG_POLL_MS, () => waiting.abort(WAITED))
     let last: Delivery | undefined
-    try {
-      for await (const delivery of follow(waiting.signal)) {
+    const isSent = await longPoll(clock, read.signal, async waiting => {
+      for await (const delivery of follow(waiting)) {
         last = delivery
         if (hasRecords(delivery)) {
           const first = firstOf(delivery, limit)
@@ -100,18 +95,14 @@ export class ReadResponse {
             const headers = { 'content-type': format.contentTypeOf([body], true), ...this.#liveHeadersAt(first) }
             await reply.send(200, headers, body)
           })
-          return
+          return true
         }
       }
-    } finally {
-      disarm()
-      waiting.release()
+      return false
+    })
+    if (!isSent) {
+      await reply.send(204, this.#liveHeadersAt(last!))
     }
-    // A stopping node answers as if the time were over, so that the client simply polls again.
-    if (!(read.signal.reason instanceof ClosedError)) {
-      read.signal.throwIfAborted()
-    }
-    await reply.send(204, this.#liveHeadersAt(last!))
   }
 
   /** Sends each delivery as events. After an error it ends cleanly, and the client's next request gets the reason. */

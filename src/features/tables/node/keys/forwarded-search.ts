@@ -1,6 +1,6 @@
 /** Lets other nodes search the segments that this node can't. Most nodes of one set have to return the same records. */
 import { withTimeout } from '../../../../base/deadline.js'
-import { BusyError, CatenaryError, UnknownSegmentError } from '../../../../base/errors.js'
+import { BusyError, CatenaryError, SearchTooLongError, UnknownSegmentError } from '../../../../base/errors.js'
 import { TransferAwareClock } from '../../../../base/slow-transfers.js'
 import { majority } from '../../../../chain/index.js'
 import { retryAfterOf } from '../../../../client/routing/attempts.js'
@@ -92,6 +92,9 @@ export class ForwardedSearch {
       if (!(found instanceof CatenaryError)) {
         return found
       }
+      if (found instanceof SearchTooLongError) {
+        throw found
+      }
       failures.push(found)
     }
 
@@ -125,7 +128,8 @@ export class ForwardedSearch {
 
   /**
    * Sends a query to the nodes in `holders`, and returns the answer on which a majority of them agrees. Without such a
-   * majority, it returns the archive's error if that has failed the holders, and otherwise a `BusyError`.
+   * majority, it returns the archive's error if that has failed the holders, the error of a search that takes too long,
+   * and otherwise a `BusyError`.
    */
   async #atMajority (query: ForwardedQuery, holders: readonly string[]): Promise<FindAnswer | CatenaryError> {
     const { client: { context: { connector, metadata, votes } }, peers, clock } = this.#options
@@ -172,6 +176,10 @@ export class ForwardedSearch {
       const cause = reported[0] ?? causes[0]
       if (isArchiveFailure(cause) && reported.every(isArchiveFailure)) {
         return cause
+      }
+      const tooLong = causes.find(err => err instanceof SearchTooLongError)
+      if (tooLong != null) {
+        return tooLong
       }
       const reason = cause instanceof Error ? `: ${cause instanceof BusyError ? cause.reason : cause.message}` : ''
       return new BusyError(

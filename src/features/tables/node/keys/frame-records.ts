@@ -17,7 +17,7 @@ import {
   survivorBytesOf,
   verifyFrameWithHashes
 } from '../../../../chain/index.js'
-import { RecordTerms } from '../../../../chain/records/selector.js'
+import { ownTimeOf, RecordTerms } from '../../../../chain/records/selector.js'
 import { indexedRecordAt } from './index-pairs.js'
 import { allocateShared } from '../../../../chain/bytes.js'
 import type { Readable } from '../../../../actors/sealed/readable.js'
@@ -145,7 +145,7 @@ function readSingly (
     if (!bytesEqual(new Survivor(survivor, height).hash, frame.hashBefore(index + 1))) {
       return undefined
     }
-    if (selector.matchedBy(new RecordTerms(data)).length > 0) {
+    if (selector.matchedBy(new RecordTerms(data, frame.timestamp)).length > 0) {
       found.push({ height, survivor })
     }
   }
@@ -159,13 +159,18 @@ function readFromWhole (
   whole: Frame
 ): FoundRecord[] {
   const found: FoundRecord[] = []
+  const { settings } = readable.store.header.descriptor
+  const holdsRecords = kindOf(settings.name).holds !== 'survivors'
   const cursor = new BlockCursor(whole)
   for (const height of heights) {
     while (cursor.height < height) {
       cursor.next()
     }
-    const record = indexedRecordAt(cursor, readable.store.header.descriptor.settings)
-    if (record != null && selector.matchedBy(new RecordTerms(record)).length > 0) {
+    if (holdsRecords && !selector.mayMatchAt(ownTimeOf(whole.bytes, frame.timestamp, cursor.dataOffset))) {
+      continue
+    }
+    const record = indexedRecordAt(cursor, settings)
+    if (record != null && selector.matchedBy(new RecordTerms(record, frame.timestamp)).length > 0) {
       const { index, sequence, dataBytes, salt, data } = cursor
       const memory = allocateShared(survivorBytesOf(dataBytes))
       const survivor = encodeSurvivor(segmentHash, { frame, index, sequence, dataBytes, salt, data }, memory)

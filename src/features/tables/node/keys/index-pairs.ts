@@ -59,7 +59,7 @@ export function indexedNamesOf ({ indexedHeaders: names }: Pick<Settings, 'index
   return known
 }
 
-type IndexedSegment = Pick<Descriptor, 'baseHeight'> & { readonly settings: Pick<Settings, 'name'> }
+export type IndexedSegment = Pick<Descriptor, 'baseHeight'> & { readonly settings: Pick<Settings, 'name'> }
 
 /** Returns the pairs of a segment's frames, ordered by their ordinals. */
 export function indexPairsOf (frames: readonly Frame[], segment: IndexedSegment, indexed: IndexedNames): Uint32Array {

@@ -36,13 +36,13 @@ const BUILD_RETRY = { firstMs: 500, maxMs: 10_000 }
 export interface KeptIndexesOptions extends JobOptions {
   /** peer id of this node */
   readonly self: string
-  readonly keyIndexer: Pick<KeyIndexer, 'indexArchived' | 'searchSummary' | 'wake'>
+  readonly keyIndexer: Pick<KeyIndexer, 'formOf' | 'indexArchived' | 'searchSummary' | 'timesOfSummary' | 'wake'>
   readonly handover: Pick<IndexHandover, 'isNeeded'>
   readonly storage: Pick<Storage, 'keys'>
   readonly segments: Pick<SegmentList, 'streams' | 'has' | 'of' | 'newest' | 'firstKept' | 'getKept' | 'page'>
   readonly sealedSegments: Pick<SealedSegments, 'record' | 'serves'>
   readonly sealHistory: Pick<SealHistory, 'fill' | 'addToList'>
-  readonly catalog: Pick<ShardCatalog, 'archivedBelow' | 'end' | 'erasedIn' | 'lastDueOf' | 'lastRecoveryOf'>
+  readonly catalog: Pick<ShardCatalog, 'archivedBelow' | 'end' | 'erasedIn' | 'lastDueOf' | 'lastRecoveryOf' | 'level'>
   readonly events: Pick<Events<SegmentFilterEvents & { 'archive:changed': undefined, 'erasure:due': Height }>, 'on'>
 }
 
@@ -61,6 +61,8 @@ export class KeptIndexes extends KeyedJob<StreamId> implements DataPlace {
   /** how the archive has failed a stream's latest build */
   readonly #failures = new Map<StreamId, CatenaryError>()
   readonly #buildPauses: Backoffs<SegmentId>
+  /** the cluster's level when the streams were last looked at. A higher one may need other indexes */
+  #level: number | undefined
 
   constructor (options: KeptIndexesOptions) {
     super('key indexes of archived segments', SCHEDULE, options)
@@ -122,9 +124,12 @@ export class KeptIndexes extends KeyedJob<StreamId> implements DataPlace {
   }
 
   protected due (): StreamId[] {
-    const withIndexes = [...this.#options.storage.keys.streamsWithKept]
+    const { storage, catalog: { level } } = this.#options
+    const withIndexes = [...storage.keys.streamsWithKept]
+    const isRaised = level > (this.#level ?? level)
+    this.#level = level
     // The deletion of a copy leaves its index on any node, and no event follows that.
-    for (const stream of withIndexes.filter(stream => !this.#keeps(stream))) {
+    for (const stream of withIndexes.filter(stream => isRaised || !this.#keeps(stream))) {
       this.#changed.add(stream)
     }
     const erasing = withIndexes.filter(stream => this.#isBehindErasures(stream))
@@ -258,25 +263,27 @@ export class KeptIndexes extends KeyedJob<StreamId> implements DataPlace {
   }
 
   /**
-   * Returns the segments that lack an index with the present headers, among those of one summary. After a start, that
+   * Returns the segments that lack an index of the present form, among those of one summary. After a start, that
    * takes a read of each file, unless their summary is there: it is removed whenever one of them changes.
    */
   async #withoutIndex (stream: StreamId, first: number, group: readonly ListedSegment[]): Promise<ListedSegment[]> {
     const { storage, segments, sealedSegments, keyIndexer } = this.#options
     const names = indexedNamesOf(segments.newest(stream)?.settings)
-    const isSummarized = await keyIndexer.searchSummary(stream, first, [], names) != null
+    const form = keyIndexer.formOf(stream)
+    const isSummarized = await keyIndexer.searchSummary(stream, first, [], names) != null &&
+      (!form.hasTimes || await keyIndexer.timesOfSummary(stream, first, names) != null)
     const missing: ListedSegment[] = []
     for (const listed of group) {
       const { segment, number } = listed
       // The `KeyIndexer` builds the indexes of this node's copies.
       if (
-        number >= first + SUMMARY_SEGMENTS || sealedSegments.serves(segment) || storage.keys.has(segment, names.tag)
+        number >= first + SUMMARY_SEGMENTS || sealedSegments.serves(segment) || storage.keys.has(segment, form)
       ) {
         continue
       }
       const isThere = isSummarized
         ? storage.keys.has(segment)
-        : await storage.keys.search(segment, names.tag, []) != null
+        : await storage.keys.search(segment, names.tag, []) != null && storage.keys.has(segment, form)
       if (!isThere) {
         missing.push(listed)
       }

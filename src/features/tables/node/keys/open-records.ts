@@ -1,25 +1,25 @@
 /** Finds records in a master's open segment, including uncommitted ones. Use an object only within one turn. */
 import { BlockCursor, parseFrame } from '../../../../chain/index.js'
 import { matches, RecordTerms } from '../../../../chain/records/selector.js'
-import { candidatesOf, hashSelector, STILL_SEARCHING } from './candidates.js'
+import { candidatesOf, hashSelector, seekTerms, STILL_SEARCHING } from './candidates.js'
 import { indexedRecordAt } from './index-pairs.js'
 import type { Readable } from '../../../../actors/sealed/readable.js'
 import type { Block, Frame, Height } from '../../../../chain/index.js'
 import type { Selector } from '../../../../chain/records/selector.js'
-import type { SeekOrdinal } from './candidates.js'
+import type { SeekOrdinal, SeekTerm } from './candidates.js'
 
 export type MatchingRecord = Pick<Block, 'height' | 'data'>
 
 export class OpenRecords {
   readonly #readable: Readable
-  readonly #seek: SeekOrdinal
+  readonly #seek: SeekTerm
   /** the frame that was read last. The conditions of one frame often concern the records of one earlier frame */
   #frame: Frame | undefined
 
   /** @param seek - of an index that has reached the segment's end */
   constructor (readable: Readable, seek: SeekOrdinal) {
     this.#readable = readable
-    this.#seek = seek
+    this.#seek = seekTerms(seek)
   }
 
   /**

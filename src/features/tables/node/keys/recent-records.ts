@@ -76,7 +76,8 @@ export class RecentRecords {
     }
     const records = this.#currentOf(owner) ?? { lastDue: this.#catalog.lastDueOf(owner.stream), byHeight: new Map() }
     const copy = new Uint8Array(survivor) // The original shares its memory with other records.
-    const terms = new RecordTerms(new Survivor(copy, height).data)
+    const { data, timestamp } = new Survivor(copy, height)
+    const terms = new RecordTerms(data, timestamp)
     records.byHeight.set(height, { survivor: copy, terms })
     this.#shards.set(owner, records)
     this.#count(survivor.length + ENTRY_BYTES)

@@ -4,8 +4,9 @@ import { InvalidArgumentError, SelectorConflictError, TrimmedError } from '../..
 import { firstKeptBy, partitionCountOf, recoveryAround, wholeNameOf } from '../../../../chain/index.js'
 import { whyNotIndexed } from '../../../../protocols/find/service.js'
 import { isArchiveFailure } from './archive-loads.js'
-import { checkTermCount } from './check-term-count.js'
+import { checkTerms } from './check-terms.js'
 import { shell } from '../../../../base/shell.js'
+import { hasTimes, isKeyTerm } from '../../../../chain/records/selector.js'
 import type { SegmentOwner } from '../../../../actors/shard/segment-owner.js'
 import type { Clock } from '../../../../base/clock.js'
 import type { CatenaryError } from '../../../../base/errors.js'
@@ -50,7 +51,7 @@ export class SelectorChecks {
 
   /** @throws {InvalidArgumentError} if the conditions are too large, or one names no record of the frame */
   constructor ({ frame, ifNone = [] }: AppendRequest, payer: SearchPayer, options: SelectorChecksOptions) {
-    checkTermCount(ifNone.flatMap(({ selector }) => selector))
+    checkTerms(ifNone.flatMap(({ selector }) => selector))
     const stray = ifNone.find(({ index }) => index >= frame.count)
     if (stray != null) {
       throw new InvalidArgumentError(`ifNone names record ${stray.index}, but the batch's last is ${frame.count - 1}`)
@@ -133,6 +134,9 @@ function whyInvalid ({ selector, from }: SelectorCondition, owner: SegmentOwner)
   if (selector.length === 0) {
     return new InvalidArgumentError('ifNone has no clauses, so it would always hold. Give it at least one')
   }
+  if (hasTimes(selector)) {
+    return new InvalidArgumentError('ifNone has a time, which only reads accept. Select by keys and headers')
+  }
   // The end includes uncommitted blocks, because a follower may know before its master that they are committed.
   if (from > end) {
     return new InvalidArgumentError(
@@ -159,7 +163,7 @@ function whyNotInPartition (selector: Selector, settings: Settings): InvalidArgu
     )
   }
 
-  return selector.every(clause => clause.some(({ header }) => header == null)) ? undefined : new InvalidArgumentError(
+  return selector.every(clause => clause.some(isKeyTerm)) ? undefined : new InvalidArgumentError(
     `Each clause of ifNone needs a key, because ${name} has several partitions. For a rule across keys, use a stream with one partition`
   )
 }

@@ -41,6 +41,10 @@ with catenary.connect(given["urls"], **login) as log:
     assert ([each.json for each in page.records], page.has_more) == ([{"n": 2**70}], True)
     assert ([each.is_tombstone for each in rest.records], rest.has_more) == ([True], False)
     assert [each.token for each in trail.select_unverified(headers={"action": "login"}).records] == [first.token]
+    where = {"key": ["u7", "u8"], "time": {"from": datetime(1970, 1, 2, tzinfo=UTC)}}
+    newest = trail.select_unverified(where=where, last=1)
+    earlier = trail.select_unverified(where=where, last=2, until=newest.previous)
+    assert ([each.token for each in earlier.records], earlier.previous) == ([first.token], None)
 
     whole, second = given["parted"]
     partition = log.stream("parted/1", id=whole, partition_id=second)

@@ -179,8 +179,9 @@ class Stream:
         return self._log._read(self._address, options)
 
     async def select_unverified(self, **options: Unpack[SelectOptions]) -> UnverifiedSelection:
-        """Asks one node for the records with a key or with headers, and believes its answer."""
-        return calls.selection_of(await self._log._call(calls.select_request(self._address, options)))
+        """Asks one node for the records with a key, headers or own times, and believes its answer."""
+        request = calls.select_request(self._address, options)
+        return calls.selection_of(request, await self._log._call(request))
 
 
 async def _whole(response: httpx.Response) -> Response:

@@ -118,5 +118,5 @@ class Stream:
             yield records
 
     def select_unverified(self, **options: Unpack[SelectOptions]) -> UnverifiedSelection:
-        """Asks one node for the records with a key or with headers, and believes its answer."""
+        """Asks one node for the records with a key, headers or own times, and believes its answer."""
         return self._log._wait(self._stream.select_unverified(**options))

@@ -3,10 +3,11 @@
 import json
 import re
 from base64 import b64decode, b64encode
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 from enum import Enum
+from hashlib import sha256
 from typing import Any, TypedDict
 from urllib.parse import quote
 from uuid import uuid4
@@ -45,8 +46,12 @@ class SelectOptions(TypedDict, total=False):
     key: str | None
     headers: Mapping[str, str]
     """indexed headers, which must all match"""
+    where: Mapping[str, Any] | Sequence[Mapping[str, Any]] | None
+    """instead of key and headers: a selector, such as {"key": ["ada", "alan"], "time": {"from": "2030-01-31"}}"""
     last: int | None
     """begin so many matching records before the end"""
+    until: int | None
+    """the height to stop before, such as the `previous` of a later page"""
     limit: int
     """the most records in the result, by default 1,000"""
     offset: str | None
@@ -87,6 +92,8 @@ class UnverifiedSelection:
     records: list[UnverifiedRecord]
     next_offset: str
     has_more: bool
+    previous: int | None
+    """with `last`: the `until` of the page before. It is None if no earlier record remains"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -209,19 +216,26 @@ def offset_of(response: Response) -> str:
 
 def select_request(address: Address, options: SelectOptions) -> Request:
     check_options(options, SelectOptions.__optional_keys__)
-    limit = options.get("limit", 1_000)
-    given = {"key": options.get("key"), "last": options.get("last"), "offset": options.get("offset"), "limit": limit}
+    given: dict[str, object] = {name: options.get(name) for name in ("key", "last", "until", "offset")}
+    given["limit"] = options.get("limit", 1_000)
+    if (where := options.get("where")) is not None:
+        given["where"] = json.dumps(where, separators=(",", ":"), default=_time_in_selector)
     parameters = [(name, str(value)) for name, value in given.items() if value is not None]
     parameters += [("header", f"{name}={value}") for name, value in options.get("headers", {}).items()]
     return Request("GET", address.path("records"), tuple(parameters))
 
 
-def selection_of(response: Response) -> UnverifiedSelection:
+def selection_of(request: Request, response: Response) -> UnverifiedSelection:
+    where = dict(request.parameters).get("where")
+    if where is not None and response.headers.get("catenary-where") != sha256(where.encode()).hexdigest():
+        raise CatenaryError("The node has ignored the option where, as version 0.5.0 does. Upgrade the nodes")
     try:
         records = [_record_of(fields) for fields in json.loads(response.body)]
     except (ValueError, LookupError, TypeError, RecursionError) as error:
         raise CatenaryError("The response is not a list of records. Check that the URL is a node's HTTP API") from error
-    return UnverifiedSelection(records, offset_of(response), "stream-up-to-date" not in response.headers)
+    has_more = "stream-up-to-date" not in response.headers
+    previous = response.headers.get("catenary-previous", "")
+    return UnverifiedSelection(records, offset_of(response), has_more, int(previous) if previous.isdecimal() else None)
 
 
 def check_options(options: Iterable[str], known: frozenset[str]) -> None:
@@ -261,11 +275,17 @@ def _value_of(value: object) -> bytes | None:
 def _ms_of(time: datetime | int | None) -> int | None:
     if isinstance(time, datetime):
         if time.utcoffset() is None:
-            raise ValueError(f"The record_time {time} has no time zone. Add one, such as tzinfo=datetime.UTC")
+            raise ValueError(f"The time {time} has no time zone. Add one, such as tzinfo=datetime.UTC")
         time = (time - EPOCH) // timedelta(milliseconds=1)
     if time is not None and not (isinstance(time, int) and 0 <= time < RECORD_TIME_END):
-        raise ValueError(f"The record_time {time} is invalid. Pass a datetime from 1970 on, or whole ms since 1970")
+        raise ValueError(f"The time {time} is invalid. Pass a datetime from 1970 on, or whole ms since 1970")
     return time
+
+
+def _time_in_selector(value: object) -> int | None:
+    if not isinstance(value, datetime):
+        raise TypeError(f"where has a value of the type {type(value).__name__}. Pass str, int or datetime")
+    return _ms_of(value)
 
 
 def _bytes_of(data: str | bytes | None) -> bytes | None:

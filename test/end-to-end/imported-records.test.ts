@@ -80,6 +80,26 @@ describe('append --records', () => {
       .to.deep.equal([...Array(1_200).keys()])
   })
 
+  for (const options of ['', '--partitions 3']) {
+    it(`keeps the order and the counts when new records and repeats alternate ${options}`, async () => {
+      const name = await create(options)
+      const isRepeat = (at: number): boolean => at === 1_500 || (at >= 4_000 && at < 4_100)
+      const lines = Array.from({ length: 7_000 }, (_, at) => {
+        const number = isRepeat(at) ? at - 1_500 : at
+        const headers = number % 7 === 6 && number > 3_000 ? {} : { 'catenary-id': `e${number}` }
+        return JSON.stringify({ key: `k${number % 3}`, headers, json: number })
+      })
+      const counts = JSON.parse(await succeeds(`append ${name} --records --json`, lines.join('\n')))
+      const read = (await succeeds(`read ${name}`)).trimEnd().split('\n').map(Number)
+
+      expect(counts).to.deep.equal({ appended: 6_899, repeated: 101 })
+      for (const key of [0, 1, 2]) {
+        expect(read.filter(number => number % 3 === key))
+          .to.deep.equal([...lines.keys()].filter(at => !isRepeat(at) && at % 3 === key))
+      }
+    })
+  }
+
   it('stops at an invalid record, names its place and its field, and continues as it advises', async () => {
     const invalid = {
       '{"json":1,"recordTime":"2019-01-01T00:00"}': 'its recordTime',

@@ -1,38 +1,53 @@
 /** Implements `append --id` and `append --records`, whose records may have ids that make a repeat harmless. */
-import { CatenaryError, InvalidArgumentError, MalformedRecordError, TooLargeError } from '../../base/errors.js'
+import {
+  CatenaryError,
+  IdConflictError,
+  InvalidArgumentError,
+  MalformedRecordError,
+  TooLargeError
+} from '../../base/errors.js'
 import { formatCount } from '../syntax/sizes.js'
 import { ID_LENGTH_MAX } from '../../client/write/write-options.js'
-import { hasValidId } from '../../client/write/record-ids.js'
-import { asStored } from '../../client/write/record-input.js'
+import { hasValidId, withId } from '../../client/write/record-ids.js'
+import { RecordSender } from '../input/record-sender.js'
 import { Progress } from '../output/progress.js'
 import { UnfinishedError } from '../output/unfinished-error.js'
-import type { AppendOptions, AppendResult, Stream } from '../../api/surface.js'
+import type { AppendResult, Stream } from '../../api/surface.js'
 import type { BlockInput } from '../input/input.js'
+import type { Answer, SenderOptions, SentRecord } from '../input/record-sender.js'
 import type { Output, Terminal } from '../output/terminal.js'
 
-/** the most appends that wait for their answers */
-const IN_FLIGHT = 1024
+/** the most lines that are converted and sent together */
+const GROUP_LINES = 1024
+/** No further group is sent while so many groups, or bytes, wait for their answers. */
+const WAITING_GROUPS_MAX = 8
+const WAITING_BYTES_MAX = 4 * 1024 * 1024
 /** the longest `--id`, which leaves room for a slash and the number of any line */
 export const FIRST_ID_LENGTH_MAX = ID_LENGTH_MAX - `/${Number.MAX_SAFE_INTEGER}`.length
 
-export interface EachArguments extends Pick<AppendOptions, 'ack' | 'sign'> {
+export interface EachArguments extends SenderOptions {
   /** the id of the first line. Each later line gets this id, a slash and the line's number @default the records' own */
   readonly id?: string | undefined
   /** the number of lines that were skipped before the input */
   readonly skip: number
-  readonly tokens: boolean
   /** returns undefined for a line without a record */
   readonly toData: (line: Uint8Array) => Uint8Array | undefined
 }
 
-interface NumberedRecord {
+interface NumberedRecord extends SentRecord {
   /** the number of its line in the whole input, from 1 */
   readonly line: number
-  readonly data: Uint8Array
-  readonly hasId: boolean
 }
 
-/** Appends each line with a call of its own. @throws {UnfinishedError} with what was appended before the failure */
+interface SentGroup {
+  readonly bytes: number
+  /** resolves when the results of this group and all earlier ones are counted and reported. It never rejects */
+  readonly reported: Promise<void>
+}
+
+type OnResults = (results: readonly AppendResult[]) => Promise<void>
+
+/** Appends the record of each line. @throws {UnfinishedError} with what was appended before the failure */
 export async function appendEach (
   stream: Stream,
   input: BlockInput,
@@ -40,16 +55,21 @@ export async function appendEach (
   terminal: Terminal,
   output: Output
 ): Promise<void> {
+  if (options.id != null && stream.settings.content !== 'records') {
+    throw new InvalidArgumentError(
+      `--id: an id is a header of a record, but ${stream.name} holds bytes. Create a stream without content: 'bytes'`
+    )
+  }
   const progress = new Progress(terminal, output, 'records appended: {value}, repeats: {repeats}', 0)
   const run = new EachAppend(stream, input, options, terminal.interrupt)
   try {
     progress.update(0, undefined, { repeats: '0' })
-    for await (const results of run.results()) {
+    await run.appendAll(async results => {
       progress.update(run.done.appended, undefined, { repeats: `${run.done.repeated}` })
       if (options.tokens) {
         await output.write(results.map(result => `${output.isJson ? JSON.stringify(result) : result.token}\n`).join(''))
       }
-    }
+    })
   } catch (err) {
     throw run.unfinished(err)
   } finally {
@@ -67,8 +87,10 @@ class EachAppend {
   readonly #signal: AbortSignal
   /** the number of the last line that was read */
   #line: number
+  /** the groups that may still wait for their answers, in their order */
+  readonly #sent: SentGroup[] = []
   /** the first line that has failed, and whether the same line would fail again */
-  #failure: { readonly line: number, readonly isRefused: boolean } | undefined
+  #failure: { readonly line: number, readonly isRefused: boolean, readonly err: unknown } | undefined
   /** true if a record without an id was sent */
   #hasPlain = false
   /** the number of records without an id, from the failed line on, that were or may have been written */
@@ -82,17 +104,18 @@ class EachAppend {
     this.#line = options.skip
   }
 
-  /** Appends the input, and yields the results in its order. */
-  async *results (): AsyncGenerator<AppendResult[], void, undefined> {
-    for await (const lines of this.#input.blocks()) {
-      for (let at = 0; at < lines.length; at += IN_FLIGHT) {
-        const records: NumberedRecord[] = []
-        try {
-          this.#convert(lines.slice(at, at + IN_FLIGHT), records)
-        } finally {
-          yield await this.#append(records) // The lines before an invalid one are written too.
-        }
-      }
+  /** Appends the input, and reports the results in its order. @throws the error of the first line that has failed */
+  async appendAll (onResults: OnResults): Promise<void> {
+    using sender = new RecordSender(this.#stream, this.#options, this.#signal)
+    try {
+      await this.#sendAll(sender, onResults)
+    } catch (err) {
+      // This is a failure of the input, and happens before the line after the last one that was read.
+      this.#fail(this.#line + 1, err instanceof TooLargeError, err)
+    }
+    await this.#sent.at(-1)?.reported
+    if (this.#failure != null) {
+      throw this.#failure.err
     }
   }
 
@@ -104,9 +127,7 @@ class EachAppend {
 
   /** Returns the error that says how to continue after a failure. */
   unfinished (err: unknown): UnfinishedError {
-    // Any other failure is one of the input, and happens before the line after the last one that was read.
-    const isTooLong = this.#failure == null && err instanceof TooLargeError
-    const { line, isRefused } = this.#failure ?? { line: this.#line + 1, isRefused: isTooLong }
+    const { line, isRefused } = this.#failure ?? { line: this.#line + 1, isRefused: false }
     const lines = [this.summary()]
     if (this.#plainAfterFailure > 0) {
       const records = formatCount(this.#plainAfterFailure, 'record')
@@ -129,51 +150,98 @@ class EachAppend {
     return new UnfinishedError(err, lines, { ...this.done, line })
   }
 
-  /** Adds the records of some lines to a list. @throws {InvalidArgumentError} naming the first invalid line */
-  #convert (lines: readonly Uint8Array[], records: NumberedRecord[]): void {
+  async #sendAll (sender: RecordSender, onResults: OnResults): Promise<void> {
+    const sent = this.#sent
+    for await (const lines of this.#input.blocks()) {
+      for (let at = 0; at < lines.length && this.#failure == null; at += GROUP_LINES) {
+        const records = this.#convert(lines.slice(at, at + GROUP_LINES))
+        const { answers } = await sender.send(records)
+        this.#reportInTurn(records, answers, onResults)
+        while (
+          sent.length >= WAITING_GROUPS_MAX || sent.reduce((sum, { bytes }) => sum + bytes, 0) >= WAITING_BYTES_MAX
+        ) {
+          await sent.shift()!.reported
+        }
+      }
+      if (this.#failure != null) {
+        return
+      }
+    }
+  }
+
+  #fail (line: number, isRefused: boolean, err: unknown): void {
+    if (line < (this.#failure?.line ?? Infinity)) {
+      this.#failure = { line, isRefused, err }
+    }
+  }
+
+  /** Returns the records of some lines, up to the first invalid one. */
+  #convert (lines: readonly Uint8Array[]): NumberedRecord[] {
     const { id, skip, toData } = this.#options
     const hasHeaders = this.#stream.settings.content === 'records'
+    const records: NumberedRecord[] = []
     try {
       for (const text of lines) {
         this.#line++
-        const data = toData(text)
-        if (data != null) {
-          records.push({ line: this.#line, data, hasId: id != null || (hasHeaders && hasValidId(data)) })
+        const own = toData(text)
+        if (own != null) {
+          const data = id == null ? own : withId(own, idOfLine(id, this.#line))
+          records.push({ line: this.#line, data, hasId: hasHeaders && hasValidId(data) })
         }
       }
     } catch (err) {
       if (!(err instanceof CatenaryError)) {
         throw err
       }
-      this.#failure = { line: this.#line, isRefused: true }
       const { unit, number, source } = this.#input.placeOf(this.#line - skip)!
       const reason = err instanceof MalformedRecordError ? err.reason : err.message
-      throw new InvalidArgumentError(`${unit} ${number} of ${source} is invalid: ${reason}`, { cause: err })
+      const message = `${unit} ${number} of ${source} is invalid: ${reason}`
+      this.#fail(this.#line, true, new InvalidArgumentError(message, { cause: err }))
     }
+
+    return records
   }
 
-  /** Waits for all answers. @throws the error of the first record that has failed */
-  async #append (records: readonly NumberedRecord[]): Promise<AppendResult[]> {
-    const { id, ack, sign } = this.#options
-    const signal = this.#signal
+  #reportInTurn (records: readonly NumberedRecord[], answers: Promise<Answer[]>, onResults: OnResults): void {
     this.#hasPlain ||= records.some(({ hasId }) => !hasId)
-    const outcomes = await Promise.allSettled(records.map(({ line, data }) => {
-      const own = id == null ? {} : { id: line === 1 ? id : `${id}/${line}` }
-      return this.#stream.append(asStored(data), { ...own, ack, sign, signal })
-    }))
-    const results = outcomes.filter(outcome => outcome.status === 'fulfilled').map(({ value }) => value)
-    for (const { repeated } of results) {
-      this.done[repeated ? 'repeated' : 'appended']++
+    const earlier = this.#sent.at(-1)?.reported
+    const report = async (): Promise<void> => {
+      await earlier
+      const results = this.#count(records, await answers)
+      await onResults(results).catch((err: unknown) => this.#fail(this.#line + 1, false, err))
     }
-    const first = outcomes.findIndex(({ status }) => status === 'rejected')
-    if (first === -1) {
-      return results
-    }
-    const err: unknown = (outcomes[first] as PromiseRejectedResult).reason
-    // Any other error, such as a missing permission, would meet the next line too.
-    const isRefused = err instanceof CatenaryError && (err.category === 'invalid' || err.name === 'IdConflictError')
-    this.#failure = { line: records[first]!.line, isRefused }
-    this.#plainAfterFailure = records.slice(first).filter(({ hasId }) => !hasId).length
-    throw err
+    this.#sent.push({ bytes: records.reduce((sum, { data }) => sum + data.length, 0), reported: report() })
   }
+
+  /** Returns the results of a group up to the first failure, and counts all of them. */
+  #count (
+    records: readonly NumberedRecord[],
+    answers: readonly Answer[]
+  ): AppendResult[] {
+    const results: AppendResult[] = []
+    for (const [index, answer] of answers.entries()) {
+      const { line, hasId } = records[index]!
+      if (answer.status === 'rejected') {
+        this.#fail(line, isRefusal(answer.reason), answer.reason)
+      } else {
+        this.done[answer.value?.repeated === true ? 'repeated' : 'appended']++
+      }
+      if (line >= (this.#failure?.line ?? Infinity)) {
+        this.#plainAfterFailure += Number(!hasId)
+      } else if (answer.status === 'fulfilled' && answer.value != null) {
+        results.push(answer.value)
+      }
+    }
+
+    return results
+  }
+}
+
+function idOfLine (first: string, line: number): string {
+  return line === 1 ? first : `${first}/${line}`
+}
+
+/** Returns true if an error concerns one record. Any other, such as a missing permission, would meet the next too. */
+function isRefusal (err: unknown): boolean {
+  return err instanceof IdConflictError || (err instanceof CatenaryError && err.category === 'invalid')
 }

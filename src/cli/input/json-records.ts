@@ -5,8 +5,8 @@ import { encodeRecord } from '../../chain/index.js'
 import { checkRecordKey, recordRulesOf } from '../../chain/records/record-frame.js'
 import { copiedHeaders } from '../../client/write/copied-record.js'
 import { recordBytesMaxOf } from '../../client/write/frame-size.js'
-import { recordOfJson } from '../../client/write/record-of-json.js'
-import type { RecordParts, Settings } from '../../chain/index.js'
+import { onlyValueOf, recordOfJson } from '../../client/write/record-of-json.js'
+import type { Settings } from '../../chain/index.js'
 
 /** JSON writes a control character as six characters, such as `\u0000`. */
 const ESCAPED_BYTES = 6
@@ -40,7 +40,7 @@ export function jsonRecordMaker (settings: Settings, keepsId: boolean): (line: U
     const parts = recordOfJson(Buffer.from(line.buffer, line.byteOffset, line.length))
     const data = settings.content === 'records'
       ? encodeRecord({ ...parts, headers: copiedHeaders(parts.headers, { keepsId }) })
-      : onlyValueOf(parts, settings.name)
+      : onlyValueOf(parts)
     if (isCompacted) {
       checkRecordKey(data, { isCompacted })
     }
@@ -50,14 +50,4 @@ export function jsonRecordMaker (settings: Settings, keepsId: boolean): (line: U
 
     return data
   }
-}
-
-function onlyValueOf ({ key, headers, value, time }: RecordParts, name: string): Uint8Array {
-  if (key != null || headers.length > 0 || value == null || time != null) {
-    throw new InvalidArgumentError(
-      `${name} holds plain bytes, so it has no keys, headers, tombstones or times. Create a stream without --content bytes`
-    )
-  }
-
-  return value
 }

@@ -13,6 +13,8 @@ const FIELD_VALUES_MAX = 1 + 4 * HEADERS_MAX
 /** A writer may send back what a read has returned about a record's origin, and it is ignored. */
 const ORIGIN_FIELDS = ['partition', 'height', 'token', 'time', 'author']
 const FIELDS = ['key', 'headers', 'json', 'value', 'tombstone', 'recordTime', ...ORIGIN_FIELDS]
+const QUOTE = 0x22
+const BACKSLASH = 0x5c
 
 /**
  * Returns a record whose value keeps the bytes of its JSON.
@@ -28,23 +30,36 @@ export function recordOfJson (bytes: Buffer): RecordParts {
   checkHeaderCount(fields.get('headers'))
   const parsed = (name: string): unknown => parseField(fields.get(name), name)
   const json = fields.get('json')
-  const value = bytesOf(parsed('value'), 'its value')
+  const bytesIn = (name: string): Uint8Array | undefined =>
+    plainTextIn(fields.get(name)) ?? bytesOf(parsed(name), () => `its ${name}`)
+  const value = bytesIn('value')
   const tombstone = parsed('tombstone') ?? false
   if (typeof tombstone !== 'boolean' || [json != null, value != null, tombstone].filter(Boolean).length !== 1) {
     throw new InvalidArgumentError('it needs exactly one of "json", "value" and "tombstone": true')
   }
-  const time = parsed('recordTime')
+  const time = plainTextIn(fields.get('recordTime'))?.toString() ?? parsed('recordTime')
 
   return {
-    key: bytesOf(parsed('key'), 'its key'),
+    key: bytesIn('key'),
     headers: headersOf(parsed('headers') ?? []),
     value: json ?? value,
-    ...time === null ? {} : { time: ownTimeOf(time) }
+    ...time === null ? {} : { time: recordTimeOf(time) }
   }
 }
 
+/** Returns the block of a record in a stream of bytes. @throws {InvalidArgumentError} unless it only has a value */
+export function onlyValueOf ({ key, headers, value, time }: RecordParts, { hasId = false } = {}): Uint8Array {
+  if (key != null || headers.length > 0 || value == null || time != null || hasId) {
+    throw new InvalidArgumentError(
+      'the stream holds plain bytes, so it has no keys, headers, tombstones, times or ids. Create a stream without --content bytes'
+    )
+  }
+
+  return value
+}
+
 /** Returns milliseconds since 1970. A time without an offset is refused, because its zone would be a guess. */
-function ownTimeOf (field: unknown): number {
+function recordTimeOf (field: unknown): number {
   const time = typeof field === 'string' ? millisecondsOf(field) : field
   if (typeof time !== 'number' || !Number.isInteger(time) || time < 0 || time >= TIME_END) {
     throw new InvalidArgumentError(
@@ -112,6 +127,11 @@ function checkHeaderCount (headers: Buffer | undefined): void {
   }
 }
 
+/** Returns the bytes between the quotes of a text without escapes, which needs no parser; otherwise undefined. */
+function plainTextIn (field: Buffer | undefined): Buffer | undefined {
+  return field?.[0] === QUOTE && !field.includes(BACKSLASH) ? field.subarray(1, -1) : undefined
+}
+
 /** Returns null for a missing field. @throws {InvalidArgumentError} if parsing would build more than any valid field */
 function parseField (field: Buffer | undefined, name: string): unknown {
   if (field == null) {
@@ -139,12 +159,12 @@ function headersOf (headers: unknown): RecordHeader[] {
         'each of its headers must be a pair of a name and a value, such as ["type", "paid"]'
       )
     }
-    return { name, value: bytesOf(value, `its header ${shown(name)}`) }
+    return { name, value: bytesOf(value, () => `its header ${shown(name)}`) }
   })
 }
 
 /** Undoes `bytesJsonOf`. */
-function bytesOf (field: unknown, what: string): Uint8Array | undefined {
+function bytesOf (field: unknown, what: () => string): Uint8Array | undefined {
   if (field === null) {
     return undefined
   }
@@ -156,7 +176,7 @@ function bytesOf (field: unknown, what: string): Uint8Array | undefined {
     ? Buffer.from(base64, 'base64')
     : undefined
   if (bytes == null || bytes.toString('base64') !== base64) {
-    throw new InvalidArgumentError(`${what} must be well-formed text, null, or {"base64": "…"} with padding`)
+    throw new InvalidArgumentError(`${what()} must be well-formed text, null, or {"base64": "…"} with padding`)
   }
 
   return bytes

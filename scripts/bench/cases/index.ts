@@ -14,6 +14,7 @@ import { signatures } from './signatures.js'
 import { kafka } from './kafka.js'
 import { keys } from './keys.js'
 import { selectors } from './selectors.js'
+import { ownTimes } from './own-times.js'
 import { partitions } from './partitions.js'
 import { pipelines } from './pipelines.js'
 import { read } from './read.js'
@@ -37,6 +38,7 @@ export const CASES: readonly BenchCase[] = [
   http,
   ids,
   importing,
+  ownTimes,
   signatures,
   compaction,
   transactions,

@@ -1,7 +1,8 @@
 /**
  * `npm run check -- clients`: installs the packages for Python and Go outside the checkout, and runs their linters and
  * tests. Both readers then meet a lying proxy, and follow a stream through a killed node, a trim, an erasure and a
- * restore. Needs Python and Go in the versions that the packages name.
+ * restore. It also follows the learning page about tenants. Needs DuckDB, jq, and Python and Go in the versions that
+ * the packages name.
  */
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -11,6 +12,7 @@ import { followThroughFaults } from './clients/followed-stream.js'
 import { tryForgeries } from './clients/forgeries.js'
 import { installPackages } from './clients/installed-packages.js'
 import { checkPythonCalls } from './clients/python-calls.js'
+import { followTenantsPage } from './clients/tenants-page.js'
 
 const beganMs = performance.now()
 
@@ -29,6 +31,7 @@ try {
   } finally {
     await cluster.stop()
   }
+  await followTenantsPage(packages.python, passed)
   console.log('RIGHT')
 } finally {
   await rm(folder, { recursive: true })

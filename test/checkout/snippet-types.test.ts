@@ -22,6 +22,7 @@ const CONTEXT = `
     export const port: number
   }
   declare module '*/answer.mjs'
+  declare module '*/deliver.mjs'
   declare module '*/page.mjs'
   declare module '*/server.mjs'
   declare module '*/client.js' {

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
 import { WITHOUT_ADDON } from './snippets.js'
+import { expectOutput, stepsOf } from './steps.js'
 import type { ChildProcessByStdio } from 'node:child_process'
 import type { Readable } from 'node:stream'
 
@@ -44,14 +45,33 @@ export class UserProject {
   }
 
   /** Takes over a folder in which npm has installed the package. Its commands hide no warning. */
-  static installedIn (folder: string): UserProject {
-    return new UserProject(folder, {}, [])
+  static installedIn (folder: string, tools: OtherTools = {}): UserProject {
+    return new UserProject(folder, tools, [])
   }
 
   private constructor (folder: string, tools: OtherTools, nodeOptions: readonly string[]) {
     this.#folder = folder
     this.#tools = tools
     this.#nodeOptions = nodeOptions
+  }
+
+  /** Takes all steps of a page, and compares their output. Returns what each run of a program has printed last. */
+  async follow (page: string): Promise<Map<string, string>> {
+    const programs = new Map<string, string>()
+    for (const step of stepsOf(page)) {
+      if (step.kind === 'file') {
+        await this.save(step.name, step.text)
+      } else if (step.kind === 'interrupt') {
+        await this.stopTestnet()
+      } else {
+        expectOutput(step.line, await this.enter(step.line), step.shown)
+        if (step.line.startsWith('node ')) {
+          programs.set(step.line, step.shown)
+        }
+      }
+    }
+
+    return programs
   }
 
   async save (name: string, text: string): Promise<void> {

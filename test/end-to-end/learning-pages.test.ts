@@ -2,7 +2,7 @@
 import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'chai'
-import { expectOutput, stepsOf } from '../docs/steps.js'
+import { expectOutput } from '../docs/steps.js'
 import { UserProject } from '../docs/user-project.js'
 import { Postgres } from '../faults/postgres.js'
 import { lacks, needs } from '../needs.js'
@@ -11,6 +11,8 @@ import { pythonWith } from '../python.js'
 const learn = (...names: string[]): string[] => names.map(name => `docs/learn/${name}.md`)
 /** This page also needs PostgreSQL and Python. */
 const AUDIT_TRAIL = learn('audit-trail')
+/** This page needs the package for Python, so `npm run check -- clients` follows it. */
+const TENANTS = learn('tenants')
 /** The pages that a reader follows in one project. The first of each starts the testnet. */
 const PROJECTS = [
   ['README.md'],
@@ -22,10 +24,10 @@ const PROJECTS = [
 ]
 
 describe('the learning pages', () => {
-  it('are all run here', async () => {
+  it('are all run', async () => {
     const names = await readdir(join(import.meta.dirname, '../../../docs/learn'))
 
-    expect(PROJECTS.flat()).to.have.members(['README.md', ...names.map(name => `docs/learn/${name}`)])
+    expect([...PROJECTS, TENANTS].flat()).to.have.members(['README.md', ...names.map(name => `docs/learn/${name}`)])
   })
 
   for (const pages of PROJECTS) {
@@ -51,20 +53,7 @@ describe('the learning pages', () => {
 
       for (const page of pages) {
         it(`print what ${page} shows, and its programs still do after its last step`, async () => {
-          /** what each run of a program has printed last */
-          const programs = new Map<string, string>()
-          for (const step of stepsOf(page)) {
-            if (step.kind === 'file') {
-              await project!.save(step.name, step.text)
-            } else if (step.kind === 'interrupt') {
-              await project!.stopTestnet()
-            } else {
-              expectOutput(step.line, await project!.enter(step.line), step.shown)
-              if (step.line.startsWith('node ')) {
-                programs.set(step.line, step.shown)
-              }
-            }
-          }
+          const programs = await project!.follow(page)
           for (const [line, shown] of programs) {
             expectOutput(`${line}, again`, await project!.enter(line), shown)
           }

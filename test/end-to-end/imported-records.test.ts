@@ -102,6 +102,8 @@ describe('append --records', () => {
 
   it('stops at an invalid record, names its place and its field, and continues as it advises', async () => {
     const invalid = {
+      '{"json":1,"time":"2019-01-01T00:00:00Z"}': '"recordTime"',
+      '{"json":1,"headers":{"catenary-id":null}}': 'catenary-id is null',
       '{"json":1,"recordTime":"2019-01-01T00:00"}': 'its recordTime',
       '{"json":1,"recordTime":"2019-02-30T00:00Z"}': 'its recordTime',
       '{"json":1,"key":7}': 'its key',
@@ -124,13 +126,16 @@ describe('append --records', () => {
     }
   })
 
-  it('says that later records without an id may have been written after a conflict', async () => {
+  it('says which later records were written after a conflict, and continues after them', async () => {
     const name = await create()
-    await succeeds(`append ${name} --records`, withId(1))
-    const { code, stderr } = await run(`append ${name} --records`, `${withId(1, 2)}{"json":3}\n`)
+    await succeeds(`append ${name} --records`, withId(1) + withId(2))
+    const input = `${withId(1, 7)}{"json":3}\n${withId(2, 8)}${withId(4)}`
+    const { code, stderr } = await run(`append ${name} --records`, input)
+    await succeeds(`append ${name} --records ${/--skip-lines \d+/.exec(stderr)![0]}`, `${input}{"json":5}`)
 
     expect(code).to.equal(1)
-    expect(stderr).to.contain('line 1 was refused').and.contain('up to 1 record without an id may have been written')
+    expect(stderr).to.contain('line 1 was refused').and.contain('also refused: line 3').and.contain('2 later records')
+    expect(await succeeds(`read ${name}`)).to.equal('1\n2\n3\n4\n5\n')
   })
 
   it('writes only values to a stream of bytes, and no part of an array that is cut off', async () => {

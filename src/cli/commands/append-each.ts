@@ -22,6 +22,8 @@ const GROUP_LINES = 1024
 /** No further group is sent while so many groups, or bytes, wait for their answers. */
 const WAITING_GROUPS_MAX = 8
 const WAITING_BYTES_MAX = 4 * 1024 * 1024
+/** the most refused lines that an error names after the first */
+const NAMED_LINES_MAX = 10
 /** the longest `--id`, which leaves room for a slash and the number of any line */
 export const FIRST_ID_LENGTH_MAX = ID_LENGTH_MAX - `/${Number.MAX_SAFE_INTEGER}`.length
 
@@ -93,8 +95,8 @@ class EachAppend {
   #failure: { readonly line: number, readonly isRefused: boolean, readonly err: unknown } | undefined
   /** true if a record without an id was sent */
   #hasPlain = false
-  /** the number of records without an id, from the failed line on, that were or may have been written */
-  #plainAfterFailure = 0
+  /** what has become of the records from the failed line on, which were already on their way */
+  readonly #late = { lastLine: 0, written: 0, plain: 0, isUncertain: false, refusedLines: [] as number[] }
 
   constructor (stream: Stream, input: BlockInput, options: EachArguments, signal: AbortSignal) {
     this.#stream = stream
@@ -129,25 +131,53 @@ class EachAppend {
   unfinished (err: unknown): UnfinishedError {
     const { line, isRefused } = this.#failure ?? { line: this.#line + 1, isRefused: false }
     const lines = [this.summary()]
-    if (this.#plainAfterFailure > 0) {
-      const records = formatCount(this.#plainAfterFailure, 'record')
+    const late = this.#late
+    if (isRefused && late.written > 0 && !late.isUncertain) {
+      return new UnfinishedError(err, [...lines, ...this.#afterLateRecords(line)], { ...this.done, line })
+    }
+    if (late.plain > 0 && late.written + Number(late.isUncertain) > 0) {
+      const records = formatCount(late.plain, 'record')
       lines.push(`from line ${line} on, up to ${records} without an id may have been written. Check the stream first`)
     }
     if (isRefused) {
-      const unit = this.#input.placeOf(line - this.#options.skip)?.unit ?? 'line'
       lines.push(
-        `${unit} ${line} was refused. To skip it and all before it, repeat the command with --skip-lines ${line}`
+        `${this.#nameOf(line)} was refused. To skip it and all before it, repeat the command with --skip-lines ${line}`
       )
     }
+    const isDenied = err instanceof CatenaryError && err.category === 'denied'
     if (this.#hasPlain) {
       lines.push(
         `to continue${isRefused ? ' with a corrected input' : ''}, repeat the command with --skip-lines ${line - 1}`
       )
-    } else if (!isRefused) {
+    } else if (!isRefused && !isDenied) {
       lines.push('more may have been written. To continue, repeat the same command, whose ids write no record twice')
     }
 
     return new UnfinishedError(err, lines, { ...this.done, line })
+  }
+
+  /** Says how to continue if a node has refused a line, and has written later ones. */
+  #afterLateRecords (line: number): string[] {
+    const { lastLine, written, refusedLines } = this.#late
+    const others = refusedLines.slice(1)
+    const named = others.slice(0, NAMED_LINES_MAX).map(other => this.#nameOf(other))
+    const more = others.length > named.length ? [`${others.length - named.length} more`] : []
+
+    return [
+      `${this.#nameOf(line)} was refused, and isn't in the stream`,
+      ...others.length === 0 ? [] : [`also refused: ${[...named, ...more].join(', ')}`],
+      `the input up to ${this.#nameOf(lastLine)} was already on its way, so the stream got ${
+        formatCount(written, 'later record')
+      }`,
+      `to continue after that, repeat the command with --skip-lines ${lastLine}`
+    ]
+  }
+
+  /** Names a line by its number in the whole input, which `--skip-lines` takes, and by its place in a later file. */
+  #nameOf (line: number): string {
+    const { unit, number, source } = this.#input.placeOf(line - this.#options.skip) ?? { unit: 'line', number: line }
+
+    return number === line ? `${unit} ${line}` : `${unit} ${number} of ${source} (${line} of the whole input)`
   }
 
   async #sendAll (sender: RecordSender, onResults: OnResults): Promise<void> {
@@ -220,20 +250,33 @@ class EachAppend {
   ): AppendResult[] {
     const results: AppendResult[] = []
     for (const [index, answer] of answers.entries()) {
-      const { line, hasId } = records[index]!
+      const { line } = records[index]!
       if (answer.status === 'rejected') {
         this.#fail(line, isRefusal(answer.reason), answer.reason)
       } else {
         this.done[answer.value?.repeated === true ? 'repeated' : 'appended']++
       }
       if (line >= (this.#failure?.line ?? Infinity)) {
-        this.#plainAfterFailure += Number(!hasId)
+        this.#countLate(records[index]!, answer)
       } else if (answer.status === 'fulfilled' && answer.value != null) {
         results.push(answer.value)
       }
     }
 
     return results
+  }
+
+  #countLate ({ line, hasId }: NumberedRecord, answer: Answer): void {
+    const late = this.#late
+    late.lastLine = line
+    late.plain += Number(!hasId)
+    if (answer.status === 'fulfilled') {
+      late.written += Number(answer.value?.repeated !== true)
+    } else if (isRefusal(answer.reason)) {
+      late.refusedLines.push(line)
+    } else {
+      late.isUncertain = true
+    }
   }
 }
 

@@ -6,6 +6,7 @@ import { checkRecordKey, recordRulesOf } from '../../chain/records/record-frame.
 import { copiedHeaders } from '../../client/write/copied-record.js'
 import { recordBytesMaxOf } from '../../client/write/frame-size.js'
 import { onlyValueOf, recordOfJson } from '../../client/write/record-of-json.js'
+import { ID_HEADER } from '../../chain/records/record-id.js'
 import type { Settings } from '../../chain/index.js'
 
 /** JSON writes a control character as six characters, such as `\u0000`. */
@@ -37,7 +38,12 @@ export function jsonRecordMaker (settings: Settings, keepsId: boolean): (line: U
         'it is not valid JSON in UTF-8. Write each record on one line, as jq -c does, or put all records into one array'
       )
     }
-    const parts = recordOfJson(Buffer.from(line.buffer, line.byteOffset, line.length))
+    const parts = recordOfJson(Buffer.from(line.buffer, line.byteOffset, line.length), { isImport: true })
+    if (keepsId && parts.headers.some(({ name, value }) => name === ID_HEADER && value == null)) {
+      throw new InvalidArgumentError(
+        `its header ${ID_HEADER} is null, so a repeated import would write it again. Give it an id, or remove the header`
+      )
+    }
     const data = settings.content === 'records'
       ? encodeRecord({ ...parts, headers: copiedHeaders(parts.headers, { keepsId }) })
       : onlyValueOf(parts)

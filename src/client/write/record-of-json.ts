@@ -20,14 +20,20 @@ const BACKSLASH = 0x5c
  * Returns a record whose value keeps the bytes of its JSON.
  *
  * @param bytes - valid JSON
+ * @param options.isImport - refuses a `time` that wasn't exported, because it was meant as the record's own
  * @throws {InvalidArgumentError} naming the invalid field
  */
-export function recordOfJson (bytes: Buffer): RecordParts {
+export function recordOfJson (bytes: Buffer, { isImport = false } = {}): RecordParts {
   if (!isObject(bytes)) {
     throw new InvalidArgumentError('it must be an object, such as {"key": "ada", "json": {"item": "book"}}')
   }
   const fields = fieldsOf(bytes)
   checkHeaderCount(fields.get('headers'))
+  if (isImport && fields.has('time') && !['recordTime', 'height', 'token'].some(name => fields.has(name))) {
+    throw new InvalidArgumentError(
+      'its field "time" would be ignored, because that is when a record was written. Call an event\'s time "recordTime"'
+    )
+  }
   const parsed = (name: string): unknown => parseField(fields.get(name), name)
   const json = fields.get('json')
   const bytesIn = (name: string): Uint8Array | undefined =>
@@ -65,7 +71,7 @@ function recordTimeOf (field: unknown): number {
     throw new InvalidArgumentError(
       `its recordTime is ${
         shown(field)
-      }, and must be a valid time with an offset, such as "2019-01-01T00:00:00Z", or whole milliseconds since 1970`
+      }, and must be a valid time from 1970 on with an offset, such as "2019-01-01T00:00:00Z", or whole milliseconds since 1970`
     )
   }
 

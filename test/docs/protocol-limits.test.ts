@@ -122,6 +122,7 @@ const LIMITS: ReadonlyArray<readonly [string, ...number[]]> = [
   ],
   ["A node that doesn't answer within #", constant('cluster/census/copy-census', 'ASK_TIMEOUT_MS')],
   ['After #, it fails with `BusyError` instead', constant('cluster/census/copy-census', 'DRAIN_WAIT_MS')],
+  ['The node gives up after #', constant('features/tables/node/keys/search-results', 'SCAN_MS')],
   ['The client repeats the count for #', constant('client/admin/node-removal', 'CONFIRM_MS')]
 ]
 

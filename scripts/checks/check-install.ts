@@ -9,7 +9,7 @@ import { deepStrictEqual, doesNotMatch, match, ok } from 'node:assert'
 import { existsSync } from 'node:fs'
 import { cp, mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
-import { dirname, join, relative } from 'node:path'
+import { join, relative } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { VERSION } from '../../src/base/version.js'
 import { expectOutput, stepsOf } from '../../test/docs/steps.js'
@@ -175,9 +175,7 @@ async function npm (cwd: string, ...args: string[]): Promise<string> {
     npm_config_update_notifier: 'false',
     npm_config_audit: 'false',
     npm_config_fund: 'false',
-    npm_config_prefer_offline: 'true',
-    // With this, node-gyp uses the headers of the running Node.js for mmap-io, instead of downloading them.
-    npm_package_config_node_gyp_nodedir: dirname(dirname(process.execPath))
+    npm_config_prefer_offline: 'true'
   })
 
   return `${stdout}${stderr}`

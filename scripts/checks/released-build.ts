@@ -83,7 +83,7 @@ async function buildCommit (root: string, commit: string, folder: string): Promi
     await run(root, 'git', 'archive', '--output', archive, commit)
     await run(scratch, 'tar', '-xf', archive)
     await rm(archive)
-    // The dependencies' install scripts would only compile mmap-io, which is optional.
+    // No build needs the install script of a dependency.
     await run(scratch, 'npm', 'ci', '--ignore-scripts', '--include=dev', '--prefer-offline', '--no-audit', '--no-fund')
     await run(scratch, 'npm', 'run', 'build')
     await rename(scratch, folder).catch((err: unknown) => {

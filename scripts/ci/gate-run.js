@@ -15,8 +15,7 @@ import { installationOf } from './tools.js'
  * @property {number} [seconds]
  */
 
-/** mmap-io asks for C++17, which the headers of Node.js reject. */
-const INSTALL = 'node --version && CXXFLAGS=-std=c++20 npm ci'
+const INSTALL = 'node --version && npm ci'
 
 export class GateRun {
   /** @type {Outcome[]} */

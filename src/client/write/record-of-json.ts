@@ -71,7 +71,7 @@ function recordTimeOf (field: unknown): number {
     throw new InvalidArgumentError(
       `its recordTime is ${
         shown(field)
-      }, and must be a valid time from 1970 on with an offset, such as "2019-01-01T00:00:00Z", or whole milliseconds since 1970`
+      }, and must be a time from 1970 to the year 10888 with an offset, such as "2019-01-01T00:00:00Z", or whole milliseconds since 1970`
     )
   }
 

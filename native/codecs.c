@@ -1,10 +1,9 @@
 /*
- * zstd by libzstd, and the calls of both codecs.
+ * zstd by libzstd. Each call returns the length of its output, `CODEC_DAMAGED` or `CODEC_TOO_LARGE`.
  *
  * Invariants: nothing is read or written outside of the arrays that a call is given, whatever their bytes say; no array is kept
  * beyond the call; no output depends on an earlier call.
  */
-#include "codecs.h"
 #include "parts.h"
 
 #define ZSTD_STATIC_LINKING_ONLY
@@ -15,6 +14,14 @@
 
 #define LEVEL 1
 #define WINDOW_BITS 21
+#define CODEC_DAMAGED (-1)
+#define CODEC_TOO_LARGE (-2)
+
+/* libzstd's working memory, which it allocates once. Begins as zeros. */
+typedef struct {
+  ZSTD_CCtx *encoder;
+  ZSTD_DCtx *decoder;
+} zstd_state;
 
 /* Each allocation of libzstd follows its size, which takes this much, so that the alignment stays that of `malloc`. */
 #define SIZE_BYTES 16
@@ -43,7 +50,8 @@ static void free_wiped(void *opaque, void *bytes) {
 /* libzstd keeps the literals of its last blocks, which are parts of records. */
 static const ZSTD_customMem WIPED_MEMORY = { allocate_sized, free_wiped, NULL };
 
-void free_zstd_state(zstd_state *state) {
+/* Overwrites and frees the working memory. The state can be used again. */
+static void free_zstd_state(zstd_state *state) {
   ZSTD_freeCCtx(state->encoder);
   ZSTD_freeDCtx(state->decoder);
   *state = (zstd_state) { NULL, NULL };
@@ -53,7 +61,8 @@ static int64_t failure_of(size_t error) {
   return ZSTD_getErrorCode(error) == ZSTD_error_dstSize_tooSmall ? CODEC_TOO_LARGE : CODEC_DAMAGED;
 }
 
-int64_t encode_zstd(zstd_state *state, array in, array out) {
+/* Writes one frame of level 1, whose window covers 2 MiB. */
+static int64_t encode_zstd(zstd_state *state, array in, array out) {
   if (state->encoder == NULL) {
     if ((state->encoder = ZSTD_createCCtx_advanced(WIPED_MEMORY)) == NULL) {
       return CODEC_TOO_LARGE;
@@ -66,8 +75,11 @@ int64_t encode_zstd(zstd_state *state, array in, array out) {
   return ZSTD_isError(length) ? failure_of(length) : (int64_t) length;
 }
 
-/* Block by block, because `ZSTD_decompress` accepts oversized blocks, which the streaming decoders of consumers refuse. */
-int64_t decode_zstd(zstd_state *state, array in, array out) {
+/*
+ * Decodes any number of frames, and allocates no window, whatever they announce. It goes block by block, because
+ * `ZSTD_decompress` accepts oversized blocks, which the streaming decoders of consumers refuse.
+ */
+static int64_t decode_zstd(zstd_state *state, array in, array out) {
   size_t at = 0;
   size_t length = 0;
   if (out.length == 0 || (state->decoder == NULL && (state->decoder = ZSTD_createDCtx_advanced(WIPED_MEMORY)) == NULL)) {
@@ -103,10 +115,8 @@ int64_t decode_zstd(zstd_state *state, array in, array out) {
   return (int64_t) length;
 }
 
-typedef enum { ZSTD, UNZSTD, LZ4, UNLZ4 } direction;
-
 /* (input: Uint8Array, output: Uint8Array): number */
-static napi_value convert(napi_env env, napi_callback_info info, direction which) {
+static napi_value convert(napi_env env, napi_callback_info info, int64_t (*codec)(zstd_state *, array, array)) {
   napi_value arguments[2];
   size_t count = 2;
   void *state;
@@ -117,28 +127,18 @@ static napi_value convert(napi_env env, napi_callback_info info, direction which
     napi_throw_type_error(env, NULL, "Expected an input and an output");
     return NULL;
   }
-  const int64_t length = which == ZSTD ? encode_zstd(state, in, out) : which == UNZSTD ? decode_zstd(state, in, out) :
-    which == LZ4 ? encode_lz4(in, out) : decode_lz4(in, out);
   napi_value result = NULL;
-  napi_create_int64(env, length, &result);
+  napi_create_int64(env, codec(state, in, out), &result);
 
   return result;
 }
 
 static napi_value zstd_call(napi_env env, napi_callback_info info) {
-  return convert(env, info, ZSTD);
+  return convert(env, info, encode_zstd);
 }
 
 static napi_value unzstd_call(napi_env env, napi_callback_info info) {
-  return convert(env, info, UNZSTD);
-}
-
-static napi_value lz4_call(napi_env env, napi_callback_info info) {
-  return convert(env, info, LZ4);
-}
-
-static napi_value unlz4_call(napi_env env, napi_callback_info info) {
-  return convert(env, info, UNLZ4);
+  return convert(env, info, decode_zstd);
 }
 
 /* wipe(): void */
@@ -161,8 +161,6 @@ bool add_codecs(napi_env env, napi_value exports) {
   const napi_property_descriptor properties[] = {
     { "zstd", NULL, zstd_call, NULL, NULL, NULL, napi_enumerable, state },
     { "unzstd", NULL, unzstd_call, NULL, NULL, NULL, napi_enumerable, state },
-    { "lz4", NULL, lz4_call, NULL, NULL, NULL, napi_enumerable, state },
-    { "unlz4", NULL, unlz4_call, NULL, NULL, NULL, napi_enumerable, state },
     { "wipe", NULL, wipe_call, NULL, NULL, NULL, napi_enumerable, state }
   };
 

@@ -3,7 +3,6 @@
  *
  * Invariants: nothing is read outside of the array that a call is given; there is no state between calls.
  */
-#include "crc32c.h"
 #include "helpers.h"
 #include "parts.h"
 
@@ -21,7 +20,7 @@ static inline WITH_CRC uint32_t add_byte(uint32_t crc, uint8_t byte) {
   return _mm_crc32_u8(crc, byte);
 }
 
-bool has_crc32c(void) {
+static bool has_crc32c(void) {
   unsigned int a, b, c, d;
 
   return __get_cpuid(1, &a, &b, &c, &d) != 0 && (c & bit_SSE4_2) != 0;
@@ -45,7 +44,7 @@ static inline uint32_t add_byte(uint32_t crc, uint8_t byte) {
   return crc;
 }
 
-bool has_crc32c(void) {
+static bool has_crc32c(void) {
 #if defined(__linux__)
   return (getauxval(AT_HWCAP) & HWCAP_CRC32) != 0;
 #else
@@ -74,7 +73,7 @@ static uint32_t after_lane(uint32_t crc) {
   return product;
 }
 
-WITH_CRC uint32_t crc32c(uint32_t before, const uint8_t *bytes, size_t length) {
+static WITH_CRC uint32_t crc32c(uint32_t before, const uint8_t *bytes, size_t length) {
   uint64_t crc = ~before;
   for (; length >= 3 * LANE_BYTES; bytes += 3 * LANE_BYTES, length -= 3 * LANE_BYTES) {
     uint64_t second = 0;

@@ -16,10 +16,6 @@ static inline uint32_t read_u32(const uint8_t *at) {
   return (uint32_t) at[0] | (uint32_t) at[1] << 8 | (uint32_t) at[2] << 16 | (uint32_t) at[3] << 24;
 }
 
-static inline uint32_t read_u32_be(const uint8_t *at) {
-  return (uint32_t) at[3] | (uint32_t) at[2] << 8 | (uint32_t) at[1] << 16 | (uint32_t) at[0] << 24;
-}
-
 static inline uint64_t read_u64(const uint8_t *at) {
   return (uint64_t) read_u32(at) | (uint64_t) read_u32(at + 4) << 32;
 }
@@ -28,11 +24,6 @@ static inline void write_u32(uint8_t *at, uint32_t value) {
   for (int byte = 0; byte < 4; byte++) {
     at[byte] = (uint8_t) (value >> (8 * byte));
   }
-}
-
-static inline void write_u64(uint8_t *at, uint64_t value) {
-  write_u32(at, (uint32_t) value);
-  write_u32(at + 4, (uint32_t) (value >> 32));
 }
 
 static inline void write_u32_be(uint8_t *at, uint32_t value) {

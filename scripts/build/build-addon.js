@@ -29,10 +29,7 @@ const COMMON = ['-std=c23', '-O3', '-Wall', '-Wextra', '-fPIC', '-fvisibility=hi
 /** A missing symbol is noticed when the addon is loaded, not when it is first called. */
 const ELF = ['-z', 'now', '-z', 'relro', '--gc-sections', '-s']
 /** the functions of Node's OpenSSL that the addon calls */
-const LENT = [
-  ...['SHA256_Init', 'SHA256_Update', 'SHA256_Final'],
-  ...['EVP_CIPHER_CTX_new', 'EVP_CIPHER_CTX_free', 'EVP_aes_128_ecb', 'EVP_EncryptInit_ex', 'EVP_EncryptUpdate']
-]
+const LENT = ['SHA256_Init', 'SHA256_Update', 'SHA256_Final']
 const LINKING = {
   // names no C library, so that glibc and musl both work: Node has loaded the functions that the addon calls
   linux: ['-shared', '-nostdlib', `-Wl,${ELF.join()}`],

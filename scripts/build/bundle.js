@@ -71,7 +71,7 @@ const LEFT_OUT_OF_CONSOLE = [
   'dist/src/client/partitions/partitioned-writer.js'
 ]
 /** packages that load files from their own folders */
-const WITH_ADDONS = ['classic-level', 'mmap-io']
+const WITH_ADDONS = ['classic-level', 'lz4-napi', 'mmap-io']
 /** a process that was started from parts before may still load some of them */
 const KEPT_MS = 24 * 60 * 60 * 1000
 /** What takes long to load, and is as good as something smaller here. */

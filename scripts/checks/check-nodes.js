@@ -23,7 +23,7 @@ const COMPILERS = isQuick ? [false] : [false, true]
 /** what npm, a command's first line and the tests need of a system */
 const TOOLS = ['sh', 'env', 'dd']
 const FAST = 'dist/test/{chain,client,directory,placement,protocols,replication,storage}/**/*.test.js'
-const SMOKE = 'dist/test/{chain,replication,storage}/{chain-contract,file-storage,finish-index,maps,script}*.test.js'
+const SMOKE = 'dist/test/{chain,replication,storage}/{block-chain,file-storage,maps,ranges,script}*.test.js'
 
 const folder = await mkdtemp(join(tmpdir(), 'catenary-nodes-'))
 const rows = []

@@ -38,6 +38,7 @@ export function readUint64 (view: DataView, at: number): number {
 
 /** Writes a safe integer as a little-endian 64-bit integer. */
 export function writeUint64 (view: DataView, at: number, value: number): void {
-  view.setUint32(at, value % 0x100000000, true)
-  view.setUint32(at + 4, Math.floor(value / 0x100000000), true)
+  // `setUint32` drops the high bits and the fraction, which is much faster than `%`.
+  view.setUint32(at, value, true)
+  view.setUint32(at + 4, value / 0x100000000, true)
 }

@@ -11,7 +11,6 @@ import { isMissing, orIfMissing } from './disk/disk.js'
 import { FileDisk } from './disk/file-disk.js'
 import { LazyKeyValues } from './database/lazy-key-values.js'
 import { LevelKeyValues } from './database/level-key-values.js'
-import { finishIndexWith, nativeIndex } from './segments/native.js'
 import { MARKS, newIncarnation, NodeState } from './database/node-state.js'
 import { RESERVED_FOLDER } from './room/reservations.js'
 import type { StorageOptions } from './disk-storage.js'
@@ -104,13 +103,7 @@ export async function openFileStorage (
   const values = await openState(folder)
   try {
     const archive = new LazyKeyValues(async () => await openKeptSeals(folder))
-    const parts = {
-      folder,
-      values,
-      archive,
-      disk: new FileDisk(folder, options.maps),
-      finishIndex: finishIndexWith(nativeIndex)
-    }
+    const parts = { folder, values, archive, disk: new FileDisk(folder, options.maps) }
     const storage = await DiskStorage.open(parts, {
       ...options,
       bootId: options.bootId ?? await readBootId(),

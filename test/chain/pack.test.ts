@@ -8,6 +8,7 @@ import {
   BlockKind,
   canPack,
   Codec,
+  encodeRecord,
   FrameBuilder,
   fromHex,
   Pack,
@@ -23,11 +24,10 @@ import {
   unpackFrames,
   withoutData
 } from '../../src/chain/index.js'
-import { nativePacks } from '../../src/chain/platform/native.js'
 import { PACK_AT, recordsBytesMax } from '../../src/chain/packs/pack-layout.js'
 import { saltsOf } from '../../src/chain/frames/salts.js'
 import { encryptBlocks as encryptInBrowsers } from '../../src/chain/platform/web-native.js'
-import { convertEach, recodeBatch } from '../../src/features/kafka/wire/batch.js'
+import { recodeBatch, toBatches } from '../../src/features/kafka/wire/batch.js'
 import { decodeAppendRequest, encodeAppendRequest, unpackAppend } from '../../src/protocols/append/codec.js'
 import { lacks } from '../needs.js'
 import { someId } from '../protocols/world.js'
@@ -108,7 +108,6 @@ describe('a pack', () => {
     }
   })
 
-  const twins = [true, false]
   const numbered = (first: number): Frame => unplaced(timed(3), { producer, sequence: first })
   const ownSalts = unplacedFrame(texts.slice(4))
   const cases: ReadonlyArray<readonly [string, Content, Content | undefined, () => Uint8Array]> = [
@@ -128,15 +127,11 @@ describe('a pack', () => {
   ]
 
   for (const [name, content, form, framesOf] of cases) {
-    it(`restores ${name}, and is the same with and without the addon`, () => {
+    it(`restores ${name}`, () => {
       const frames = framesOf()
-      const [pack, other] = twins.map(withAddon => packFrames(frames, { content, codec: Codec.lz4 }, withAddon)!) as [
-        Pack,
-        Pack
-      ]
+      const pack = packFrames(frames, { content, codec: Codec.lz4 })!
       const parts = [...partsOf(frames)]
 
-      expect(toHex(pack.bytes)).to.equal(toHex(other.bytes))
       expect(parsePack(Buffer.concat([pack.bytes, frames]))).to.include({
         content: form,
         codec: Codec.lz4,
@@ -145,10 +140,7 @@ describe('a pack', () => {
         height: parts[0]!.height,
         end: parts.at(-1)!.end
       })
-      for (const withAddon of twins) {
-        expect(toHex(unpackFrames(pack, Buffer.alloc(frames.length + 8, 0xee), withAddon))).to.equal(toHex(frames))
-      }
-      expect(nativePacks?.unpack(pack.bytes, Buffer.alloc(frames.length)) ?? form != null).to.equal(form != null)
+      expect(toHex(unpackFrames(pack, Buffer.alloc(frames.length + 8, 0xee)))).to.equal(toHex(frames))
     })
   }
 
@@ -156,31 +148,27 @@ describe('a pack', () => {
     const frame = parseFrame(placed(unplaced(timed(50))))
     const pack = packFrames(frame.bytes, { content: 'records' })!
 
-    expect(toHex(recodeBatch(batchOfPack(pack, 'records')!, Codec.gzip))).to.equal(toHex(convertEach(frame, 'records')))
+    expect(toHex(recodeBatch(batchOfPack(pack, 'records')!, Codec.gzip))).to.equal(toHex(toBatches(frame, 'records')))
     expect(batchOfPack(pack, 'bytes')).to.equal(undefined)
   })
 
   it('is not made if it would be as large as its frames', () => {
     const noise = Array.from({ length: 2 }, (_, index) => sha256(Buffer.of(index)))
-    for (const withAddon of twins) {
-      expect(packFrames(placed(unplaced(noise)), { content: 'bytes' }, withAddon)).to.equal(undefined)
-    }
+    expect(packFrames(placed(unplaced(noise)), { content: 'bytes' })).to.equal(undefined)
   })
 
   it("takes the producer's zstd frame only if it has exactly its records, and every consumer can read it", () => {
     const { bytes } = unplaced(timed(100))
     const plain = partsOfPack(packFrames(bytes, { content: 'records' })!).records
-    const isTaken = (sent: { plain: Uint8Array, zstd: Uint8Array }): boolean[] =>
-      twins.map(withAddon =>
-        Buffer.from(packFrames(bytes, { content: 'records', sent }, withAddon)!.bytes).includes(Buffer.from(sent.zstd))
-      )
+    const isTaken = (sent: { plain: Uint8Array, zstd: Uint8Array }): boolean =>
+      Buffer.from(packFrames(bytes, { content: 'records', sent })!.bytes).includes(Buffer.from(sent.zstd))
     const other = Buffer.concat([plain.subarray(0, -1), Buffer.of(1)])
     const halves = Buffer.concat([streamed(plain.subarray(0, 9), 21), streamed(plain.subarray(9), 21)])
 
-    expect(isTaken({ plain, zstd: streamed(plain, 21) })).to.deep.equal([true, true])
-    expect(isTaken({ plain: other, zstd: streamed(other, 21) })).to.deep.equal([false, false])
+    expect(isTaken({ plain, zstd: streamed(plain, 21) })).to.equal(true)
+    expect(isTaken({ plain: other, zstd: streamed(other, 21) })).to.equal(false)
     for (const zstd of [streamed(plain, 25), streamed(plain, 10), halves]) {
-      expect(isTaken({ plain, zstd })).to.deep.equal([false, false])
+      expect(isTaken({ plain, zstd })).to.equal(false)
     }
   })
 
@@ -191,10 +179,7 @@ describe('a pack', () => {
     const zstd = flushed(plain, 4_000)
 
     it('gets other zstd data, which browsers decode quickly', () => {
-      for (const withAddon of twins) {
-        const pack = packFrames(bytes, { content: 'records', sent: { plain, zstd } }, withAddon)
-        expect(toHex(pack!.bytes)).to.equal(toHex(own.bytes))
-      }
+      expect(toHex(packFrames(bytes, { content: 'records', sent: { plain, zstd } })!.bytes)).to.equal(toHex(own.bytes))
     })
 
     it('is refused by the decoder of browsers', () => {
@@ -280,16 +265,21 @@ describe('a pack', () => {
       [forged(parts, Buffer.concat([compressZstd(parts.records)!, fromHex('502a4d1800000000')])), 'one zstd frame']
     ]
 
-    for (const withAddon of twins) {
-      expect(unpackFrames(parsePack(forged(parts)), undefined, withAddon).length).to.equal(
-        parsePack(forged(parts)).framesBytes
-      )
-      forgeries.forEach(([bytes, reason], index) => {
-        expect(() => unpackFrames(parsePack(bytes), undefined, withAddon), `forgery ${index}`).to.throw(
-          InvalidFrameError,
-          reason
-        )
-      })
+    expect(unpackFrames(parsePack(forged(parts))).length).to.equal(parsePack(forged(parts)).framesBytes)
+    forgeries.forEach(([bytes, reason], index) => {
+      expect(() => unpackFrames(parsePack(bytes)), `forgery ${index}`).to.throw(InvalidFrameError, reason)
+    })
+  })
+
+  it('is refused if a null key, value or name has another form than the one that is written', () => {
+    const record = encodeRecord({ headers: [{ name: '' }], time: TIME_MS })
+    const parts = partsOfPack(packFrames(placed(unplaced(Array(20).fill(record))), { content: 'records' })!)
+
+    // the length, attributes, time, offset, key, value, number of headers, name, and the header's value
+    expect(toHex(parts.records.subarray(0, 9))).to.equal('100000000101020001')
+    for (const [at, length] of [[4, 3], [5, 3], [7, 1], [8, 3]] as const) {
+      const forgery = forged({ ...parts, records: parts.records.with(at, length) })
+      expect(() => unpackFrames(parsePack(forgery)), `${at}`).to.throw(InvalidFrameError, "doesn't match")
     }
   })
 })

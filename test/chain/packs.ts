@@ -2,7 +2,7 @@
 import { crc32c } from '../../src/base/crc32c.js'
 import { compressZstd, decompressZstd } from '../../src/chain/packs/codecs.js'
 import { Codec, encodeRecord, fillFrame, FrameBuilder, PACK_HEADER_BYTES, sha256 } from '../../src/chain/index.js'
-import { BATCH_HEADER_BYTES, finishBatch } from '../../src/chain/packs/kafka-records.js'
+import { BATCH_HEADER_BYTES, finishBatch } from '../../src/chain/packs/batch-header.js'
 import { PACK_AT } from '../../src/chain/packs/pack-layout.js'
 import { NumberedSalts } from '../salts.js'
 import type { Frame, FrameBuilderOptions, Pack } from '../../src/chain/index.js'

@@ -1,13 +1,14 @@
 import { expect } from 'chai'
 import { verifyAhead } from '../../src/chain/frames/frame-chain.js'
-import { frameChain, KEPT_FRAMES } from '../../src/chain/frames/frame-hashes.js'
+import { KEPT_FRAMES } from '../../src/chain/frames/frame-hashes.js'
 import { fillFrame, FrameBuilder, parseFrame, toHex, ZERO_HASH } from '../../src/chain/index.js'
 import { lacks } from '../needs.js'
+import { ranges } from '../../src/chain/ranges.js'
 import type { Frame } from '../../src/chain/index.js'
 
 describe('a large frame that is verified in another thread', () => {
   it('keeps its whole hashes only while those of earlier frames were used', async function () {
-    if (frameChain.linkLater == null) {
+    if (ranges.hashAndChainLater == null) {
       lacks(this, 'the addon')
     }
     const builder = new FrameBuilder()

@@ -127,7 +127,7 @@ describe('the comments', () => {
       0
     ])
     expect(stumbles(proseOf('f()\n// not any\n// more'))).to.deep.equal(['2: "any more", better: no longer'])
-    expect(names).to.include.members(['src/api/index.ts', 'native/chain.c'])
+    expect(names).to.include.members(['src/api/index.ts', 'native/ranges.c'])
     expect(names.flatMap(name => stumbles(proseOf(read(name))).map(found => `${name}:${found}`))).to.deep.equal([])
   })
 })

@@ -18,7 +18,7 @@ import {
 import { controlFrame } from '../../src/chain/log/control-frames.js'
 import { LogTable } from '../../src/chain/log/log-table.js'
 import { encodeOpenProof } from '../../src/protocols/open/codec.js'
-import { finishIndex } from '../../src/storage/segments/finish-index.js'
+import { systemClock } from '../../src/base/clock.js'
 import { encodeIndex } from '../../src/storage/segments/sealed-index.js'
 import { encodeSegmentHeader, wholePages } from '../../src/storage/segments/segment-header.js'
 import { OpenIndex } from '../../src/storage/segments/segment-index.js'
@@ -111,7 +111,7 @@ async function fillSegment (stopped: StoppedNodes, { header, record }: EmptySegm
   index.add(seal, sealOffset)
   const path = filesPathOf(header)
   stopped.writeFile(`${path}.data`, Buffer.concat([head, data.bytes, seal.bytes], wholePages(place.endOffset)), true)
-  stopped.writeFile(`${path}.index`, await encodeIndex(index, place, finishIndex), true)
+  stopped.writeFile(`${path}.index`, await encodeIndex(index, place, systemClock), true)
 
   const certificate = await signByMajority(stopped, {
     stream,

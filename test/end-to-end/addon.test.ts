@@ -47,13 +47,11 @@ describe('the native addon', () => {
       ...process.platform === 'win32' ? [] : ['maps'],
       ...process.platform === 'linux' ? ['fileSystem'] : [],
       ...['x64', 'arm64'].includes(process.arch) ? ['checksums'] : [],
-      ...process.arch === 'x64' ? ['kafka'] : [],
       'codecs',
-      ...['x64', 'arm64'].includes(process.arch) ? ['packs'] : [],
       ...process.platform === 'linux' ? ['process'] : [],
-      'chain',
-      'index',
-      'terms'
+      'ranges',
+      'rangesInLanes',
+      'rangesEach'
     ]
     expect(Object.keys(addon)).to.deep.equal(addonProblem == null ? parts : [])
   })

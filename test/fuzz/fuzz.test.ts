@@ -1,9 +1,9 @@
 import { expect } from 'chai'
-import { nativePacks } from '../../src/chain/platform/native.js'
+import { nativeCodecs } from '../../src/chain/platform/native.js'
 import { lacks } from '../needs.js'
 import { tryOne } from './fuzz.js'
 import { TARGETS } from './targets.js'
-import { compareTwins } from './twins.js'
+import { tryPacks } from './packs.js'
 
 /** `npm run fuzz` goes on where this ends */
 const SEEDS = 300
@@ -31,12 +31,12 @@ describe('every decoder reads or refuses what is nearly right', () => {
   }
 })
 
-describe("the addon's packs and codecs", () => {
-  it('treat what is nearly right as their twins in TypeScript do', function () {
-    if (nativePacks == null) {
+describe('packs and codecs', () => {
+  it('refuse what is nearly right, or convert it without a loss', function () {
+    if (nativeCodecs == null) {
       lacks(this, 'the addon')
     }
-    const valid = new Set(Array.from({ length: SEEDS }, (_, seed) => compareTwins(seed)).flat())
+    const valid = new Set(Array.from({ length: SEEDS }, (_, seed) => tryPacks(seed)).flat())
 
     expect([...valid].sort()).to.deep.equal(['damaged packs', 'forged packs', 'frames', 'lz4', 'zstd'])
   })

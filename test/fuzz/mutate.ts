@@ -55,3 +55,11 @@ export function mutated (samples: readonly Uint8Array[], random: Random): Buffer
 
   return bytes
 }
+
+/** Copies bytes into an allocation of exactly their length, beyond which a sanitizer notices any access. */
+export function alone (bytes: Uint8Array): Buffer {
+  const copy = Buffer.allocUnsafeSlow(bytes.length)
+  copy.set(bytes)
+
+  return copy
+}

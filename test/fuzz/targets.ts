@@ -1,5 +1,4 @@
 /** Every decoder of what comes from elsewhere: a wire, a disk, a person. */
-import { addon } from '../../src/base/addon.js'
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import crc32c from 'crc-32/crc32c.js'
@@ -77,8 +76,8 @@ import { LIBRDKAFKA_BATCHES } from '../features/kafka/librdkafka-batches.js'
 import { MESSAGES } from '../protocols/message-samples.js'
 import { someId } from '../protocols/world.js'
 import { MapValues } from './map-values.js'
-import { PACKS } from './twins.js'
-import type { NativeTerms } from '../../src/features/tables/node/keys/index-pairs.js'
+import { PACKS } from './packs.js'
+import { indexedNamesOf, indexPairsOf } from '../../src/features/tables/node/keys/index-pairs.js'
 import type { Target } from './fuzz.js'
 
 const nodes = [makeNode(), makeNode(), makeNode()]
@@ -281,12 +280,15 @@ const appended = {
 const object = goldenObject()
 const footer = footerOf(object)
 
-/** Lets the addon read any bytes as a record. It gets room for only four pairs. */
+/** Lets a key index read any bytes as a record. */
 function indexRecord (bytes: Buffer): void {
   const builder = new FrameBuilder({ largeBytesMax: Infinity })
   builder.add(bytes)
-  const terms = addon.terms as NativeTerms | undefined
-  terms?.pairs(Uint8Array.from(builder.finish().bytes), Buffer.from('\x01a'), 0, new Uint32Array(8))
+  indexPairsOf(
+    [builder.finish()],
+    { baseHeight: 0, settings: { name: 'shop' } },
+    indexedNamesOf({ indexedHeaders: ['a'] })
+  )
 }
 
 export const TARGETS: readonly Target[] = [

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { fillFrame, FrameBuilder, framesOf, verifyFrame } from '../../src/chain/index.js'
-import { nativeChain } from '../../src/chain/platform/native.js'
+import { ranges } from '../../src/chain/ranges.js'
 import {
   RecordNotFoundError,
   ClosedError,
@@ -163,7 +163,7 @@ describe('read/1', () => {
       ? event.ahead
       : expect.fail('not ahead')
     await verified
-    expect(frames.map(frame => frame.prefixes == null)).to.deep.equal([nativeChain?.linkLater == null, true])
+    expect(frames.map(frame => frame.prefixes == null)).to.deep.equal([ranges.hashAndChainLater == null, true])
     expect(frames.map(frame => verifyFrame(frame))).to.deep.equal([true, false])
   })
 

@@ -1,24 +1,14 @@
-/**
- * One contract for the native code that finishes an index and for the code that does it on the main thread, and a
- * comparison of the two.
- */
 import { createHash } from 'node:crypto'
 import { expect } from 'chai'
-import * as fc from 'fast-check'
+import { systemClock } from '../../src/base/clock.js'
 import { finishIndex } from '../../src/storage/segments/finish-index.js'
-import { finishIndexWith, nativeIndex } from '../../src/storage/segments/native.js'
-import type { FinishIndex } from '../../src/storage/segments/finish-index.js'
+import { ITEMS_PER_STEP } from '../../src/storage/segments/in-steps.js'
 
 const CHECKSUM_AT = 96
 const CHECKSUM_BYTES = 32
 const COLUMNS_AT = 128
 /** what stays as it was: before, between and after the columns */
 const GAP_BYTES = 24
-
-const ways: [name: string, finish: FinishIndex][] = [
-  ['main thread', finishIndex],
-  ...(nativeIndex == null ? [] : [['native code', nativeIndex.finish] as [string, FinishIndex]])
-]
 
 interface Unfinished {
   readonly bytes: Buffer
@@ -35,9 +25,9 @@ function unfinished (blocks: number): Unfinished {
   return { bytes, orderAt, sortedAt }
 }
 
-async function finished (finish: FinishIndex, prefixes: Uint32Array): Promise<Buffer> {
+async function finished (prefixes: Uint32Array): Promise<Buffer> {
   const { bytes, orderAt, sortedAt } = unfinished(prefixes.length / 2)
-  await finish(prefixes, bytes, orderAt, sortedAt, CHECKSUM_AT)
+  await finishIndex(prefixes, bytes, { order: orderAt, prefixes: sortedAt, checksum: CHECKSUM_AT }, systemClock)
 
   return bytes
 }
@@ -93,142 +83,36 @@ const inputs: Record<string, () => Uint32Array> = {
   'blocks of one bucket in reverse': () => prefixesOf(50_000, () => 1, (_, at) => 0xffffffff - at)
 }
 
-for (const [name, finish] of ways) {
-  describe(`the index finished by the ${name}`, () => {
-    for (const [input, make] of Object.entries(inputs)) {
-      it(`equals that of a plain sort for ${input}`, async () => {
-        const prefixes = make()
-        const before = prefixes.slice()
-        const bytes = await finished(finish, prefixes)
+describe('a finished index', () => {
+  for (const [input, make] of Object.entries(inputs)) {
+    it(`equals that of a plain sort for ${input}`, async () => {
+      const prefixes = make()
+      const before = prefixes.slice()
 
-        expect(bytes.equals(expected(prefixes))).to.equal(true)
-        expect(Buffer.from(prefixes.buffer).equals(Buffer.from(before.buffer))).to.equal(true)
-      })
-    }
-
-    it('is the same for parts of larger arrays', async () => {
-      const prefixes = hashed(1000).subarray(2, 1200)
-      const { bytes, orderAt, sortedAt } = unfinished(prefixes.length / 2)
-      const memory = Buffer.concat([Buffer.alloc(5, 1), bytes, Buffer.alloc(5, 1)])
-      await finish(prefixes, memory.subarray(5, memory.length - 5), orderAt, sortedAt, CHECKSUM_AT)
-
-      expect(memory.equals(Buffer.concat([Buffer.alloc(5, 1), expected(prefixes), Buffer.alloc(5, 1)]))).to.equal(true)
+      expect((await finished(prefixes)).equals(expected(prefixes))).to.equal(true)
+      expect(Buffer.from(prefixes.buffer).equals(Buffer.from(before.buffer))).to.equal(true)
     })
+  }
+
+  it('is the same for parts of larger arrays', async () => {
+    const prefixes = hashed(1000).subarray(2, 1200)
+    const { bytes, orderAt, sortedAt } = unfinished(prefixes.length / 2)
+    const memory = Buffer.concat([Buffer.alloc(5, 1), bytes, Buffer.alloc(5, 1)])
+    const places = { order: orderAt, prefixes: sortedAt, checksum: CHECKSUM_AT }
+    await finishIndex(prefixes, memory.subarray(5, memory.length - 5), places, systemClock)
+
+    expect(memory.equals(Buffer.concat([Buffer.alloc(5, 1), expected(prefixes), Buffer.alloc(5, 1)]))).to.equal(true)
   })
-}
 
-if (nativeIndex != null) {
-  const native = nativeIndex
-
-  describe('the native code that finishes an index', () => {
-    it('writes the same as the main thread', async () => {
-      const word = fc.oneof(fc.integer({ min: 0, max: 0xffffffff }), fc.constantFrom(0, 1, 0xffffffff, 0x80000000))
-      await fc.assert(fc.property(fc.array(fc.tuple(word, word), { maxLength: 3000 }), async keys => {
-        const prefixes = Uint32Array.from(keys.flat())
-
-        expect((await finished(native.finish, prefixes)).equals(await finished(finishIndex, prefixes))).to.equal(true)
-      }))
+  it('lets other work run in each of its nine passes over many blocks', async () => {
+    let turns = 0
+    let turn = setImmediate(function count () {
+      turns++
+      turn = setImmediate(count)
     })
+    await finished(new Uint32Array(2 * (ITEMS_PER_STEP + 1)).map((_, at) => at))
+    clearImmediate(turn)
 
-    it("doesn't block the main thread", async () => {
-      const { bytes, orderAt, sortedAt } = unfinished(1000)
-      const before = Buffer.from(bytes)
-      const done = native.finish(hashed(1000), bytes, orderAt, sortedAt, CHECKSUM_AT)
-      let isDone = false
-      void done.then(() => {
-        isDone = true
-      })
-      await Promise.resolve()
-
-      expect(isDone).to.equal(false)
-      await done
-      expect(bytes.equals(before)).to.equal(false)
-    })
-
-    it('finishes many concurrently, without keeping references', async () => {
-      const made = await Promise.all(
-        Array.from({ length: 20 }, async (_, at) => await finished(native.finish, hashed(at * 100)))
-      )
-
-      expect(made.every((bytes, at) => bytes.equals(expected(hashed(at * 100))))).to.equal(true)
-    })
-
-    it("rejects arguments that aren't arrays of the right type and size", () => {
-      const finish = native.finish as (...values: unknown[]) => unknown
-      const prefixes = hashed(10)
-      const bytes = Buffer.alloc(300)
-      const good: unknown[] = [prefixes, bytes, 128, 168, 96]
-      const refused = (at: number, value: unknown): void => {
-        expect(() => finish(...good.with(at, value)), `argument ${at}: ${String(value)}`).to.throw(TypeError)
-      }
-
-      for (const wrong of [
-        undefined,
-        null,
-        1,
-        'index',
-        {},
-        [],
-        new ArrayBuffer(256),
-        new DataView(new ArrayBuffer(256)),
-        new Float64Array(64)
-      ]) {
-        refused(0, wrong)
-        refused(1, wrong)
-      }
-      refused(0, new Uint8Array(80))
-      refused(0, new Int32Array(20))
-      refused(0, new Uint32Array(19))
-      refused(1, Buffer.alloc(247))
-      refused(1, new Uint8Array(0))
-      for (const at of [2, 3, 4]) {
-        for (const wrong of [
-          undefined,
-          null,
-          '128',
-          128n,
-          {},
-          -1,
-          -0.5,
-          1.5,
-          NaN,
-          Infinity,
-          2 ** 32,
-          2 ** 53,
-          2 ** 64,
-          300
-        ]) {
-          refused(at, wrong)
-        }
-      }
-      refused(2, 300 - 40 + 1)
-      refused(3, 300 - 80 + 1)
-      refused(4, 300 - 32 + 1)
-      expect(() => finish()).to.throw(TypeError)
-      expect(bytes.equals(Buffer.alloc(300))).to.equal(true)
-    })
-
-    it('rejects memory that was transferred', () => {
-      const bytes = new Uint8Array(300)
-      structuredClone(bytes.buffer, { transfer: [bytes.buffer] })
-
-      expect(() => {
-        void native.finish(hashed(10), bytes, 128, 168, 96)
-      }).to.throw(TypeError)
-    })
-  })
-}
-
-describe('selecting what finishes an index', () => {
-  it('uses the main thread without native code, or if that has too little memory', async () => {
-    const prefixes = hashed(1000)
-
-    expect((await finished(finishIndexWith(undefined), prefixes)).equals(expected(prefixes))).to.equal(true)
-    const failing = {
-      finish: async () => {
-        throw new Error('no memory')
-      }
-    }
-    expect((await finished(finishIndexWith(failing), prefixes)).equals(expected(prefixes))).to.equal(true)
+    expect(turns).to.be.at.least(9)
   })
 })

@@ -9,7 +9,6 @@ import { BlockKind, fillFrame, FRAME_BYTES_MAX, idToHash } from '../../src/chain
 import { CorruptSegmentError, InvariantError, NoSpaceError, StorageError } from '../../src/base/errors.js'
 import { DiskStorage } from '../../src/storage/disk-storage.js'
 import { FileDisk } from '../../src/storage/disk/file-disk.js'
-import { finishIndex } from '../../src/storage/segments/finish-index.js'
 import { initFolder, openFileStorage, openState } from '../../src/storage/file-storage.js'
 import { WINDOW_BYTES } from '../../src/storage/segments/mapped-data.js'
 import { needs } from '../needs.js'
@@ -17,7 +16,6 @@ import { eachMaps } from './each-maps.js'
 import { unplacedFrame } from '../chain/examples.js'
 import { append, appendSeal, frameAfter, segmentHeader, texts, tipAfter, tipBefore, tipOf } from './frames.js'
 import type { Certificate, Frame } from '../../src/chain/index.js'
-import type { FinishIndex } from '../../src/storage/segments/finish-index.js'
 import type { Maps } from '../../src/storage/disk/maps.js'
 import type { DiskFile, DiskMode } from '../../src/storage/disk/disk.js'
 import type { Storage } from '../../src/storage/segment-store.js'
@@ -99,8 +97,8 @@ eachMaps(maps => {
       await rm(folder, { recursive: true })
     })
 
-    async function openOn (disk: FileDisk, finishIndex?: FinishIndex): Promise<Storage> {
-      return await DiskStorage.open({ folder, disk, finishIndex, values: await openState(folder) })
+    async function openOn (disk: FileDisk): Promise<Storage> {
+      return await DiskStorage.open({ folder, disk, values: await openState(folder) })
     }
 
     /** Frames of a chain, always the same. */
@@ -181,11 +179,17 @@ eachMaps(maps => {
       await storage.close()
       const reached = Promise.withResolvers<void>()
       const goOn = Promise.withResolvers<void>()
-      storage = await openOn(new FileDisk(folder, maps), async (...parameters) => {
-        reached.resolve()
-        await goOn.promise
-        finishIndex(...parameters)
-      })
+      storage = await openOn(
+        new (class extends FileDisk {
+          override async open (path: string, mode: DiskMode): Promise<DiskFile> {
+            if (path.includes('.index')) {
+              reached.resolve()
+              await goOn.promise
+            }
+            return await super.open(path, mode)
+          }
+        })(folder, maps)
+      )
       const store = await storage.create(header)
       const frame = append(store, 'one', 'two')
       appendSeal(store)

@@ -2,7 +2,7 @@ import { expect } from 'chai'
 import { CorruptSegmentError } from '../../src/base/errors.js'
 import * as fc from 'fast-check'
 import { hashToId, sha256 } from '../../src/chain/index.js'
-import { finishIndex } from '../../src/storage/segments/finish-index.js'
+import { systemClock } from '../../src/base/clock.js'
 import { orderByHash } from '../../src/storage/segments/hash-order.js'
 import { MapCache } from '../../src/storage/disk/map-cache.js'
 import { encodeIndex, indexHeaderFault, SealedIndex } from '../../src/storage/segments/sealed-index.js'
@@ -39,7 +39,7 @@ describe('the index', () => {
           endOffset: 5000,
           lastHash: last.lastHash
         }
-        const bytes = await encodeIndex(index, place, finishIndex)
+        const bytes = await encodeIndex(index, place, systemClock)
         expect(indexHeaderFault(bytes, bytes.length, place)).to.equal(undefined)
         expect(indexHeaderFault(bytes, bytes.length, { ...place, endOffset: 5008 })).to.match(/another segment/)
         expect(indexHeaderFault(bytes, bytes.length + 8, place)).to.match(/not what its counts need/)
@@ -104,13 +104,13 @@ describe('the index', () => {
 
   it('sorts by hash like a plain sort', async () => {
     const word = fc.oneof(fc.integer({ min: 0, max: 0xffffffff }), fc.constantFrom(0, 1, 0xffffffff, 0x80000000))
-    await fc.assert(fc.property(fc.array(fc.tuple(word, word)), keys => {
+    await fc.assert(fc.property(fc.array(fc.tuple(word, word)), async keys => {
       const plain = keys.map((_, at) => at).sort((a, b) => {
         const [[highA, lowA], [highB, lowB]] = [keys[a] as [number, number], keys[b] as [number, number]]
 
         return highA - highB || lowA - lowB || a - b
       })
-      expect([...orderByHash(Uint32Array.from(keys.flat()))]).to.deep.equal(plain)
+      expect([...await orderByHash(Uint32Array.from(keys.flat()), systemClock)]).to.deep.equal(plain)
     }))
   })
 })

@@ -107,7 +107,7 @@ export async function buildNext (folder: string): Promise<Build> {
     format: 'esm',
     platform: 'node',
     target: 'node26',
-    external: ['classic-level', 'mmap-io'],
+    external: ['classic-level', 'lz4-napi', 'mmap-io'],
     banner: {
       js: "import { createRequire as requireFrom } from 'node:module'; const require = requireFrom(import.meta.url);"
     },

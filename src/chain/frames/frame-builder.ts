@@ -1,5 +1,5 @@
 import { systemClock } from '../../base/clock.js'
-import { InvalidArgumentError } from '../../base/errors.js'
+import { InvalidArgumentError, invariant } from '../../base/errors.js'
 import { isZero } from '../bytes.js'
 import {
   BlockCursor,
@@ -133,25 +133,18 @@ export class FrameBuilder {
   }
 
   /**
-   * Lets `write` write blocks without their own sequences after the present ones: it receives the frame's memory and
-   * where to begin, and returns the number of blocks and where they end. It leaves space for their salts. Returns
-   * false, and does nothing, if it returns undefined.
+   * Lets `write` write blocks without their own sequences after the present ones. It receives the frame's memory, and
+   * the offsets between which it may write. It leaves space for the salts, and returns the number of blocks and where
+   * they end.
    */
   addWritten (
-    write: (bytes: Uint8Array, at: number) => { readonly count: number, readonly end: number } | undefined
-  ): boolean {
-    const written = write(this.#bytes, this.#at)
-    if (
-      written == null || this.#finished || this.count + written.count > FRAME_BLOCKS_MAX ||
-      padded(written.end) > this.#bytesMax
-    ) {
-      return false
-    }
-    this.#at = written.end
-    this.count += written.count
-    this.#reserve(padded(written.end))
-
-    return true
+    write: (bytes: Uint8Array, at: number, limit: number) => { readonly count: number, readonly end: number }
+  ): void {
+    const room = Math.min(this.#bytes.length, this.#bytesMax)
+    const { count, end } = write(this.#bytes, this.#at, room - room % 8)
+    invariant(!this.#finished && this.count + count <= FRAME_BLOCKS_MAX, () => `a frame can't get ${count} more blocks`)
+    this.#at = end
+    this.count += count
   }
 
   /**

@@ -1,7 +1,7 @@
 /** Computes the hash chain through a frame. The master fills it in; everyone else verifies it. */
 import { BlockCursor } from './frame.js'
 import { encodeProofBlock, hashedHeader } from '../proofs/proof-blocks.js'
-import { leavesBelow, PREFIX_WORDS } from './pure-chain.js'
+import { leavesBelow, PREFIX_WORDS } from './block-chain.js'
 import { InvariantError } from '../../base/errors.js'
 import { bytesEqual } from '../bytes.js'
 import { areHashesWanted, linksLater, linksOf } from './frame-hashes.js'

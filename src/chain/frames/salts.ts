@@ -6,38 +6,59 @@
  * erasure removes a block's salt. The remaining salts reveal neither that salt nor the seed, so the erased data can't
  * be guessed from its hash.
  */
-import { InvariantError } from '../../base/errors.js'
 import { BlockCursor } from './frame.js'
-import { SALT_BYTES_MIN, saltBytesOf } from './frame-layout.js'
-import { encryptBlocks, nativePacks } from '../platform/native.js'
-import { formatCount } from '../../base/format-count.js'
+import { FRAME_HEADER_BYTES, SALT_BYTES_MIN, saltBytesOf } from './frame-layout.js'
+import { dataViewOf } from '../numbers.js'
+import { allocateShared, encryptBlocks } from '../platform/native.js'
 import type { Clock } from '../../base/clock.js'
 import type { Frame } from './frame.js'
 
 export const SEED_BYTES = SALT_BYTES_MIN
 
 const drawn = new Uint8Array(new ArrayBuffer(SEED_BYTES))
+/** the indexes from 0 on, in 16 bytes each, as many as were needed so far */
+let indexes = new Uint8Array(0)
 
 /**
  * Returns `count` salts of 16 bytes. Each salt is AES-128(seed, index), except for the last salt, which is chosen so
  * that the XOR of all salts is the seed.
  */
 export function saltsOf (seed: Uint8Array, count: number): Uint8Array {
-  const salts = new Uint8Array(SEED_BYTES * count)
+  if (count === 1) {
+    return seed
+  }
+  if (indexes.length < SEED_BYTES * count) {
+    indexes = new Uint8Array(2 * SEED_BYTES * count)
+    const view = dataViewOf(indexes)
+    for (let index = 0; index < 2 * count; index++) {
+      view.setUint32(SEED_BYTES * index, index, true)
+    }
+  }
+  const salts = encryptBlocks(seed, indexes.subarray(0, SEED_BYTES * count))
   const lastAt = salts.length - SEED_BYTES
-  for (let index = 0; index < count - 1; index++) {
-    salts[SEED_BYTES * index] = index
-    salts[SEED_BYTES * index + 1] = index >>> 8
-  }
-  if (count > 1) {
-    salts.set(encryptBlocks(seed, salts.subarray(0, lastAt)))
-  }
   salts.set(seed, lastAt)
-  for (let at = 0; at < lastAt; at++) {
-    salts[lastAt + at % SEED_BYTES]! ^= salts[at]!
-  }
+  writeSum(salts, dataViewOf(salts), lastAt)
 
   return salts
+}
+
+/** Returns the XOR of salts of 16 bytes. It is their seed if `saltsOf` has derived them. */
+export function sumOf (salts: Uint8Array): Uint8Array {
+  const sum = allocateShared(SEED_BYTES)
+  writeSum(salts, dataViewOf(sum), 0)
+
+  return sum
+}
+
+function writeSum (salts: Uint8Array, target: DataView, to: number): void {
+  const view = dataViewOf(salts)
+  for (let word = 0; word < SEED_BYTES; word += 4) {
+    let sum = 0
+    for (let at = word; at < salts.length; at += SEED_BYTES) {
+      sum ^= view.getInt32(at, true)
+    }
+    target.setInt32(to + word, sum, true)
+  }
 }
 
 /**
@@ -68,11 +89,9 @@ export function drawSalts (
   clock: Pick<Clock, 'fillRandom'>
 ): void {
   clock.fillRandom(drawn, 0, SEED_BYTES)
-  if (nativePacks == null || count === 1) {
-    spreadSalts(frame, at, perBlock, count === 1 ? drawn : saltsOf(drawn, count))
-  } else if (!nativePacks.salt(frame, at, count, perBlock, drawn)) {
-    throw new InvariantError(`the salts of ${formatCount(count, 'record')} could not be drawn`)
-  }
+  const salts = saltsOf(drawn, count)
+  spreadSalts(frame, at, perBlock, salts)
+  salts.fill(0)
   drawn.fill(0) // The seed is wiped, because it would reveal the salts of blocks that are erased later.
 }
 
@@ -81,12 +100,42 @@ export function drawSalts (
  * bytes, the rest of the field is filled with zeros.
  */
 export function spreadSalts (frame: Uint8Array, from: number, perBlock: number, salts: Uint8Array): void {
+  const target = dataViewOf(frame)
+  const source = dataViewOf(salts)
   for (let at = from, saltAt = 0; saltAt < salts.length; saltAt += SEED_BYTES) {
-    const size = frame[at]! | frame[at + 1]! << 8 | frame[at + 2]! << 16
+    const size = target.getInt32(at, true)
     at += perBlock
-    for (let index = 0, length = saltBytesOf(size); index < length; index++) {
-      frame[at++] = index < SEED_BYTES ? salts[saltAt + index]! : 0
+    copySalt(source, saltAt, target, at)
+    const dataAt = at + saltBytesOf(size)
+    for (at += SEED_BYTES; at < dataAt; at++) {
+      frame[at] = 0
     }
     at += size
   }
+}
+
+/**
+ * Copies the first 16 bytes of each salt of a frame without erased blocks and own sequences. Returns false if a longer
+ * salt doesn't end in zeros, so that `spreadSalts` wouldn't restore it.
+ */
+export function gatherSalts ({ bytes, view }: Frame, salts: Uint8Array): boolean {
+  const target = dataViewOf(salts)
+  let rest = 0
+  for (let at = FRAME_HEADER_BYTES, saltAt = 0; saltAt < salts.length; saltAt += SEED_BYTES) {
+    const size = view.getInt32(at, true)
+    at += 4
+    copySalt(view, at, target, saltAt)
+    const dataAt = at + saltBytesOf(size)
+    for (at += SEED_BYTES; at < dataAt; at++) {
+      rest |= bytes[at]!
+    }
+    at += size
+  }
+
+  return rest === 0
+}
+
+function copySalt (source: DataView, from: number, target: DataView, to: number): void {
+  target.setBigInt64(to, source.getBigInt64(from, true), true)
+  target.setBigInt64(to + 8, source.getBigInt64(from + 8, true), true)
 }

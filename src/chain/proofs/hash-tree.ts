@@ -2,9 +2,9 @@
  * The Merkle tree over every 16th block hash of a segment (RFC 6962). Shards sign its root together with the last hash,
  * so a proof of one block contains the headers of at most 15 others, and the tree's path, instead of the whole chain.
  */
-import { frameChain } from '../frames/frame-hashes.js'
 import { allocate, concat } from '../platform/native.js'
 import { HASH_BYTES, sha256 } from '../platform/sha256.js'
+import { hashLeaves, hashNodes } from './tree-rows.js'
 
 const LEAVES_AT_FIRST = 8
 
@@ -41,11 +41,11 @@ export class HashTree {
     let from = this.count
     let to = from + hashes.length / HASH_BYTES
     this.count = to
-    frameChain.treeLeaves(hashes, this.#row(0, from, to))
+    hashLeaves(hashes, this.#row(0, from, to))
     for (let level = 0; from >> 1 < to >> 1; level++) {
       from >>= 1
       to >>= 1
-      frameChain.treeNodes(
+      hashNodes(
         this.#levels[level]!.subarray(from * 2 * HASH_BYTES, to * 2 * HASH_BYTES),
         this.#row(level + 1, from, to)
       )
@@ -194,7 +194,7 @@ export function rootOfPath (
   }
 
   const leafHash = allocate(HASH_BYTES)
-  frameChain.treeLeaves(leaf, leafHash)
+  hashLeaves(leaf, leafHash)
 
   return path.reduce(
     (hash, other, at) => isRight[at] === true ? nodeOf(other, hash) : nodeOf(hash, other),
@@ -212,7 +212,7 @@ export function rootOfRow (hashes: Uint8Array): Uint8Array {
   let row = hashes
   while (row.length > HASH_BYTES) {
     const above = row === hashes ? allocate(row.length / 2) : row.subarray(0, row.length / 2)
-    frameChain.treeNodes(row, above)
+    hashNodes(row, above)
     row = above
   }
 

@@ -6,13 +6,11 @@ import { MalformedRecordError } from '../../base/errors.js'
 import { allocateShared, bytesEqual, concat, fromText, toText } from '../bytes.js'
 import { ID_HEADER } from './record-id.js'
 import { sha256 } from '../platform/sha256.js'
+import { HAS_TIME, NO_VALUE, TIME_BYTES } from './record-layout.js'
+import { dataViewOf } from '../numbers.js'
 
-/** bits of the attributes */
-const NO_VALUE = 1
-const HAS_TIME = 2
 /** the bytes before the value in a record that has only a value: the attributes, no key and no headers @internal */
 export const VALUE_AT = 3
-const TIME_BYTES = 6
 export const TIME_END = 2 ** (8 * TIME_BYTES)
 const VARINT_BYTES_MAX = 5
 const ONE_BYTE_VARINT_MAX = 0x7f
@@ -228,8 +226,13 @@ export function hasHeader (bytes: Uint8Array, name: string): boolean {
  * @internal
  */
 export function encodedHeadersOf (bytes: Uint8Array, names: readonly string[]): Uint8Array[] {
+  return headerRangesOf(bytes, names).map(({ from, to }) => bytes.subarray(from, to))
+}
+
+/** Like `encodedHeadersOf`, but returns where the headers are: that is faster than views. @internal */
+export function headerRangesOf (bytes: Uint8Array, names: readonly string[]): Array<{ from: number, to: number }> {
   const cursor = new RecordCursor(bytes)
-  const headers: Uint8Array[] = []
+  const headers = []
   cursor.skipOptional('the key')
   for (let left = cursor.headers(), index = 0; index < left; index++) {
     const from = cursor.at
@@ -237,7 +240,7 @@ export function encodedHeadersOf (bytes: Uint8Array, names: readonly string[]): 
     const isWanted = names.some(name => isName(name, bytes, nameAt, cursor.at))
     cursor.skipOptional('the value of a header')
     if (isWanted) {
-      headers.push(bytes.subarray(from, cursor.at))
+      headers.push({ from, to: cursor.at })
     }
   }
 
@@ -296,12 +299,12 @@ export function timeOfRecord (bytes: Uint8Array, at = 0): number | undefined {
 
 /** Returns the hash by which keys are compared: the first 4 bytes of the key's SHA-256, or 1 if these are zero. */
 export function hashOfKey (key: Uint8Array): number {
-  return hashOfDigest(sha256(key))
+  return hashOfDigestAt(dataViewOf(sha256(key)), 0)
 }
 
-/** Like `hashOfKey`, given the key's SHA-256. */
-export function hashOfDigest (digest: Uint8Array): number {
-  return new DataView(digest.buffer, digest.byteOffset).getInt32(0) || 1
+/** Like `hashOfKey`, given the place of the key's SHA-256. @internal */
+export function hashOfDigestAt (digests: DataView, at: number): number {
+  return digests.getInt32(at) || 1
 }
 
 /**

@@ -3,7 +3,7 @@
  * of one level, and the root of a full tile is a hash in a tile of the level above.
  */
 import { allocate, concat, HASH_BYTES } from '../../chain/index.js'
-import { frameChain } from '../../chain/frames/frame-hashes.js'
+import { hashLeaves } from '../../chain/proofs/tree-rows.js'
 import { rootOfRow, splitOf } from '../../chain/proofs/hash-tree.js'
 import { InvalidLogError } from '../../base/errors.js'
 
@@ -82,7 +82,7 @@ export class TileBuilder {
     for (let at = 0; at < entries.length;) {
       const first = this.size % TILE_WIDTH
       const added = entries.subarray(at, at + (TILE_WIDTH - first) * HASH_BYTES)
-      frameChain.treeLeaves(added, this.#row(0).subarray(first * HASH_BYTES))
+      hashLeaves(added, this.#row(0).subarray(first * HASH_BYTES))
       this.#entries.set(added, first * HASH_BYTES)
       at += added.length
       this.size += added.length / HASH_BYTES

@@ -1,7 +1,6 @@
 /** Reports which parts of this process use native code. The results are the same, only the speed differs. */
-import { nativeChain } from '../../chain/platform/native.js'
+import { nativeRanges } from '../../chain/platform/native.js'
 import { chooseMaps } from '../../storage/disk/maps.js'
-import { nativeIndex } from '../../storage/segments/native.js'
 import type { MapKind } from '../../storage/disk/maps.js'
 
 export interface NativeParts {
@@ -9,15 +8,12 @@ export interface NativeParts {
   readonly maps: MapKind
   /** how records are hashed */
   readonly chain: 'native' | 'JavaScript'
-  /** how a full segment's index is built: native code runs off the main thread, JavaScript on it */
-  readonly index: 'native' | 'JavaScript'
 }
 
 /** @throws {StorageError} if the environment requests an unavailable kind of file mapping */
 export function nativeParts (): NativeParts {
   return {
     maps: chooseMaps().kind,
-    chain: nativeChain == null ? 'JavaScript' : 'native',
-    index: nativeIndex == null ? 'JavaScript' : 'native'
+    chain: nativeRanges == null ? 'JavaScript' : 'native'
   }
 }

@@ -1,8 +1,7 @@
-/**
- * Sorts blocks by hash for the index of a sealed segment: millions of them, while other work waits. Where it could be
- * built, `native/sealed_index.c` does the same on another thread.
- */
+/** Sorts blocks by hash for the index of a sealed segment. There may be millions, so it pauses for other work. */
 import { PREFIX_WORDS } from '../../chain/index.js'
+import { inSteps } from './in-steps.js'
+import type { Clock } from '../../base/clock.js'
 
 const DIGIT_BITS = 11
 const DIGITS = 1 << DIGIT_BITS
@@ -13,58 +12,64 @@ const DIGIT_MASK = DIGITS - 1
  * three passes of a radix sort over the first word, the second rarely matters. The word moves along with its ordinal,
  * so that no pass accesses memory at random.
  */
-export function orderByHash (prefixes: Uint32Array): Uint32Array {
+export async function orderByHash (prefixes: Uint32Array, clock: Pick<Clock, 'defer'>): Promise<Uint32Array> {
   const count = prefixes.length / PREFIX_WORDS
-  let from = new Uint32Array(count * 2)
-  let to = new Uint32Array(count * 2)
-  for (let ordinal = 0; ordinal < count; ordinal++) {
-    from[ordinal * 2] = prefixes[ordinal * PREFIX_WORDS] as number
-    from[ordinal * 2 + 1] = ordinal
-  }
+  const unsorted = new Uint32Array(count * 2)
+  const sorted = new Uint32Array(count * 2)
+  await inSteps(count, clock, (from, to) => {
+    for (let ordinal = from; ordinal < to; ordinal++) {
+      unsorted[ordinal * 2] = prefixes[ordinal * PREFIX_WORDS] as number
+      unsorted[ordinal * 2 + 1] = ordinal
+    }
+  })
+  await sortByDigit(unsorted, sorted, 0, clock)
+  await sortByDigit(sorted, unsorted, DIGIT_BITS, clock)
+  await sortByDigit(unsorted, sorted, 2 * DIGIT_BITS, clock)
 
-  const starts = new Uint32Array(DIGITS)
-  for (let shift = 0; shift < 32; shift += DIGIT_BITS) {
-    starts.fill(0)
-    for (let at = 0; at < from.length; at += 2) {
-      starts[(from[at] as number) >>> shift & DIGIT_MASK]!++
+  const order = unsorted.subarray(0, count)
+  const second = (ordinal: number): number => prefixes[ordinal * PREFIX_WORDS + 1] as number
+  let equalFrom = 0
+  await inSteps(count, clock, (from, to) => {
+    for (let at = from; at < to; at++) {
+      order[at] = sorted[at * 2 + 1] as number
+      if (at + 1 < count && sorted[at * 2 + 2] === sorted[at * 2]) {
+        continue
+      }
+      if (at > equalFrom) {
+        order.subarray(equalFrom, at + 1).sort((a, b) => second(a) - second(b) || a - b)
+      }
+      equalFrom = at + 1
     }
-    let sum = 0
-    for (let digit = 0; digit < DIGITS; digit++) {
-      const size = starts[digit] as number
-      starts[digit] = sum
-      sum += size
-    }
-    for (let at = 0; at < from.length; at += 2) {
-      const word = from[at] as number
-      const place = starts[word >>> shift & DIGIT_MASK]!++ * 2
-      to[place] = word
-      to[place + 1] = from[at + 1] as number
-    }
-    const sorted = to
-    to = from
-    from = sorted
-  }
-
-  const order = to.subarray(0, count)
-  for (let at = 0; at < count; at++) {
-    order[at] = from[at * 2 + 1] as number
-  }
-  sortEqualFirsts(order, from, prefixes)
+  })
 
   return order
 }
 
-/** `sorted` has the first word and the ordinal of each position. */
-function sortEqualFirsts (order: Uint32Array, sorted: Uint32Array, prefixes: Uint32Array): void {
-  const second = (ordinal: number): number => prefixes[ordinal * PREFIX_WORDS + 1] as number
-  let from = 0
-  for (let to = 1; to <= order.length; to++) {
-    if (to < order.length && sorted[to * 2] === sorted[from * 2]) {
-      continue
+/** Copies pairs of a word and an ordinal, in the order of the word's digit that begins at the bit `shift`. */
+async function sortByDigit (
+  source: Uint32Array,
+  target: Uint32Array,
+  shift: number,
+  clock: Pick<Clock, 'defer'>
+): Promise<void> {
+  const starts = new Uint32Array(DIGITS)
+  await inSteps(source.length / 2, clock, (from, to) => {
+    for (let at = from; at < to; at++) {
+      starts[(source[at * 2] as number) >>> shift & DIGIT_MASK]!++
     }
-    if (to - from > 1) {
-      order.subarray(from, to).sort((a, b) => second(a) - second(b) || a - b)
-    }
-    from = to
+  })
+  let sum = 0
+  for (let digit = 0; digit < DIGITS; digit++) {
+    const size = starts[digit] as number
+    starts[digit] = sum
+    sum += size
   }
+  await inSteps(source.length / 2, clock, (from, to) => {
+    for (let at = from; at < to; at++) {
+      const word = source[at * 2] as number
+      const place = starts[word >>> shift & DIGIT_MASK]!++ * 2
+      target[place] = word
+      target[place + 1] = source[at * 2 + 1] as number
+    }
+  })
 }

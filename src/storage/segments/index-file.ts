@@ -38,12 +38,12 @@ export async function writeIndex (
 }
 
 async function write (
-  { disk, finishIndex }: SegmentContext,
+  { disk, clock }: SegmentContext,
   path: string,
   index: OpenIndex,
   place: SealPlace
 ): Promise<number> {
-  const bytes = await encodeIndex(index, place, finishIndex)
+  const bytes = await encodeIndex(index, place, clock)
   try {
     await writeWhole(disk, path, [bytes])
   } catch (err) {

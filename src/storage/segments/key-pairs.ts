@@ -10,10 +10,12 @@ const SECOND_WORD_RANGE = 2 ** 21
 
 /** Returns the hash of a key or a header, given its SHA-256 in hex: the first 53 bits, or 1 if these are zero. */
 export function indexHashOf (digest: string): number {
-  const first = Number.parseInt(digest.slice(0, 8), 16)
-  const second = Number.parseInt(digest.slice(8, 16), 16) >>> 11
+  return indexHashOfWords(Number.parseInt(digest.slice(0, 8), 16), Number.parseInt(digest.slice(8, 16), 16))
+}
 
-  return first * SECOND_WORD_RANGE + second || 1
+/** Like `indexHashOf`, given the first two big-endian words of the SHA-256. */
+export function indexHashOfWords (first: number, second: number): number {
+  return first * SECOND_WORD_RANGE + (second >>> 11) || 1
 }
 
 export function firstWordOf (hash: number): number {
@@ -31,7 +33,18 @@ export function ordinalAt (pairs: Uint32Array, at: number): number {
 }
 
 export function pairOf (hash: number, ordinal: number): [number, number, number] {
-  return [firstWordOf(hash), hash % SECOND_WORD_RANGE, ordinal]
+  return [firstWordOf(hash), secondWordOf(hash), ordinal]
+}
+
+/** Writes the pair that begins at a word. */
+export function setPair (pairs: Uint32Array, at: number, hash: number, ordinal: number): void {
+  pairs[at] = firstWordOf(hash)
+  pairs[at + 1] = secondWordOf(hash)
+  pairs[at + 2] = ordinal
+}
+
+function secondWordOf (hash: number): number {
+  return hash & SECOND_WORD_RANGE - 1
 }
 
 /** Divides all hashes into `count` equal ranges, and returns the number of the range with this first word. */

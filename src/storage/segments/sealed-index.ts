@@ -13,8 +13,9 @@ import {
   writeUint64
 } from '../../chain/index.js'
 import { CorruptSegmentError } from '../../base/errors.js'
+import { finishIndex } from './finish-index.js'
 import type { Height, Timestamp } from '../../chain/index.js'
-import type { FinishIndex } from './finish-index.js'
+import type { Clock } from '../../base/clock.js'
 import type { OpenIndex, SegmentIndex } from './segment-index.js'
 import type { SealPlace } from '../segment-store.js'
 
@@ -72,7 +73,7 @@ export function columnsOf (
 }
 
 /** Don't change the index until it resolves. */
-export async function encodeIndex (index: OpenIndex, place: SealPlace, finishIndex: FinishIndex): Promise<Buffer> {
+export async function encodeIndex (index: OpenIndex, place: SealPlace, clock: Pick<Clock, 'defer'>): Promise<Buffer> {
   const { frames, blocks } = index
   const layout = layoutOf(frames, blocks, place.baseHeight)
   const bytes = Buffer.alloc(layout.bytes)
@@ -101,7 +102,7 @@ export async function encodeIndex (index: OpenIndex, place: SealPlace, finishInd
     treeAt += row.length
   }
 
-  await finishIndex(index.prefixes, bytes, layout.order, layout.prefixes, AT.checksum)
+  await finishIndex(index.prefixes, bytes, { ...layout, checksum: AT.checksum }, clock)
 
   return bytes
 }

@@ -3,7 +3,6 @@ import type PQueue from 'p-queue'
 import type { Clock } from '../../base/clock.js'
 import type { Height, SegmentId } from '../../chain/index.js'
 import type { Disk } from '../disk/disk.js'
-import type { FinishIndex } from './finish-index.js'
 import type { MapCache } from '../disk/map-cache.js'
 import type { OpenWriters } from './open-writers.js'
 import type { SealPlace } from '../segment-store.js'
@@ -24,7 +23,6 @@ export interface SegmentContext {
   readonly roomBytes: number
   readonly tailCache: TailCache
   readonly syncs: SyncWatch
-  readonly finishIndex: FinishIndex
   /** index files that are being written, by path, with their lengths in bytes */
   readonly indexesOnWay: Map<string, Promise<number>>
   /** Durably records that the segment may end at this height from now on. */

@@ -11,7 +11,7 @@ import {
   toText,
   ZERO_HASH
 } from '../../../src/chain/index.js'
-import { convertEach, parseBatch, toBatches, toFrames, toFramesEach } from '../../../src/features/kafka/wire/batch.js'
+import { parseBatch, toBatches, toBatchesIn, toFrames } from '../../../src/features/kafka/wire/batch.js'
 import { KAFKA, KafkaError } from '../../../src/features/kafka/wire/errors.js'
 import { withErased } from '../../chain/examples.js'
 import { LIBRDKAFKA_BATCHES, TICKS } from './librdkafka-batches.js'
@@ -55,7 +55,7 @@ describe('a Kafka record batch', () => {
   for (const [codec, hex] of Object.entries(LIBRDKAFKA_BATCHES)) {
     it(`is read as librdkafka compresses it with ${codec}`, () => {
       const batch = parseBatch(fromHex(hex))
-      const records = recordsOf(toFrames(batch, { ...OPTIONS, content: 'records' }))
+      const records = recordsOf(toFrames(batch, { ...OPTIONS, content: 'records' }).frames)
       expect(records).to.have.length(2)
       for (const { key, headers, value, time } of records) {
         expect(toText(key!)).to.equal('key')
@@ -78,18 +78,14 @@ describe('a Kafka record batch', () => {
     await fc.assert(fc.property(fc.array(record, { minLength: 1, maxLength: 20 }), records => {
       const frame = placed(records.map(record => encodeRecord(record)))
       const batches = toBatches(frame, 'records')
-      expect(toHex(convertEach(frame, 'records')), 'on platforms without the addon').to.equal(toHex(batches))
       const found: RecordParts[] = []
       for (let at = 0, offset = 7; at < batches.length;) {
         const view = new DataView(batches.buffer, batches.byteOffset + at)
         const end = at + 12 + view.getInt32(8)
         expect(view.getBigInt64(0)).to.equal(BigInt(offset))
         const batch = parseBatch(batches.subarray(at, end))
-        const frames = toFrames(batch, { ...OPTIONS, content: 'records' })
+        const { frames } = toFrames(batch, { ...OPTIONS, content: 'records' })
         found.push(...recordsOf(frames))
-        expect(recordsOf(toFramesEach(batch.records, batch, { ...OPTIONS, content: 'records' }))).to.deep.equal(
-          recordsOf(frames)
-        )
         offset += batch.count
         at = end
       }
@@ -100,7 +96,7 @@ describe('a Kafka record batch', () => {
   it('contains the blocks of a stream of bytes as values', () => {
     const batch = parseBatch(toBatches(placed([fromText('a'), fromText('')]), 'bytes'))
     expect(batch.baseTime).to.equal(1_700_000_000_000)
-    const [frame] = toFrames(batch, { ...OPTIONS, content: 'bytes' })
+    const [frame] = toFrames(batch, { ...OPTIONS, content: 'bytes' }).frames
     expect([...frame!.data()].map(toText)).to.deep.equal(['a', ''])
   })
 
@@ -132,7 +128,7 @@ describe('a Kafka record batch', () => {
   it('becomes several frames if one is too small, with consecutive sequences', () => {
     const batch = parseBatch(toBatches(placed(Array.from({ length: 50 }, () => fromText('x'.repeat(100)))), 'bytes'))
     const producer = new Uint8Array(16).fill(1)
-    const frames = toFrames(batch, { content: 'bytes', batchBytesMax: 2048, producer, sequence: 10 })
+    const { frames } = toFrames(batch, { content: 'bytes', batchBytesMax: 2048, producer, sequence: 10 })
     expect(frames.length).to.be.greaterThan(2)
     expect(frames.reduce((sum, { count }) => sum + count, 0)).to.equal(50)
     frames.slice(1).forEach((frame, index) => {
@@ -141,6 +137,38 @@ describe('a Kafka record batch', () => {
     expect(codeOf(() => toFrames(batch, { ...OPTIONS, content: 'bytes', batchBytesMax: 200 }))).to.equal(
       KAFKA.messageTooLarge
     )
+  })
+
+  it('tells whether it has headers and null keys, and the range of its times', () => {
+    const summaryOf = (...records: RecordParts[]): unknown => {
+      const batch = parseBatch(toBatches(placed(records.map(record => encodeRecord(record))), 'records'))
+      const { hasHeaders, hasNullKey, earliestMs, latestMs } =
+        toFrames(batch, { ...OPTIONS, content: 'records' }).summary
+      return [hasHeaders, hasNullKey, earliestMs, latestMs]
+    }
+    const plain = { key: fromText(''), headers: [], time: 50 }
+
+    expect(summaryOf(plain, { ...plain, time: 90 }, { ...plain, time: 10 })).to.deep.equal([false, false, 10, 90])
+    expect(summaryOf(plain, { ...plain, key: undefined })).to.deep.equal([false, true, 50, 50])
+    expect(summaryOf(plain, { ...plain, headers: [{ name: '' }] })).to.deep.equal([true, false, 50, 50])
+  })
+
+  it('is written for consecutive frames, up to one that is erased or has no space', () => {
+    const frames = [1, 2, 3].map(count => placed(Array(count).fill(fromText('x'.repeat(100)))))
+    const batches = frames.map(frame => toBatches(frame, 'bytes'))
+    const firstTwo = {
+      length: batches[0]!.length + batches[1]!.length,
+      framesBytes: frames[0]!.length + frames[1]!.length,
+      records: 3
+    }
+    const whole = Buffer.concat(frames.map(({ bytes }) => bytes))
+    const erased = Buffer.concat([whole.subarray(0, firstTwo.framesBytes), withErased(frames[2]!, 1).bytes])
+    const memory = Buffer.alloc(Buffer.concat(batches).length)
+
+    expect(toBatchesIn(memory.subarray(1), whole, 'bytes')).to.deep.equal(firstTwo)
+    expect(toBatchesIn(memory, erased, 'bytes')).to.deep.equal(firstTwo)
+    expect(toBatchesIn(memory, whole, 'bytes').records).to.equal(6)
+    expect(toHex(memory)).to.equal(toHex(Buffer.concat(batches)))
   })
 
   it('is rejected if it is damaged, cut off, or in the format of 2014', () => {

@@ -1,11 +1,10 @@
 import { createHash } from 'node:crypto'
 import { gzipSync } from 'node:zlib'
 import { expect } from 'chai'
-import { compressLz4 } from '../../../src/chain/packs/codecs.js'
 import { canPack, fromHex, toText } from '../../../src/chain/index.js'
-import { decompressRecords, lz4, UNPACKED_BYTES_MAX, windowWork } from '../../../src/features/kafka/wire/compression.js'
+import { decompressRecords, UNPACKED_BYTES_MAX, windowWork } from '../../../src/features/kafka/wire/compression.js'
 import { KAFKA } from '../../../src/features/kafka/wire/errors.js'
-import { lacks } from '../../needs.js'
+import { compressLz4, LZ4_BLOCKS_MAX } from '../../../src/features/kafka/wire/lz4.js'
 import type { KafkaError } from '../../../src/features/kafka/wire/errors.js'
 
 const [GZIP, SNAPPY, LZ4, ZSTD] = [1, 2, 3, 4] as const
@@ -26,13 +25,29 @@ describe('a compressed batch', () => {
     expect(codeOf(GZIP, bomb)).to.equal(KAFKA.messageTooLarge)
     // a snappy block that announces 4 GiB
     expect(codeOf(SNAPPY, fromHex('ffffffff0f00'))).to.equal(KAFKA.messageTooLarge)
-    // an LZ4 block that repeats one byte 16 MiB times
+    expect(codeOf(LZ4, compressLz4(new Uint8Array(UNPACKED_BYTES_MAX + 1)))).to.equal(KAFKA.messageTooLarge)
+  })
+
+  it('is rejected if an LZ4 block has more bytes than its frame allows, or if there are too many blocks', () => {
+    // a block that repeats one byte 16 MiB times
     const block = Buffer.concat([fromHex('1f610100'), Buffer.alloc(65_793, 0xff), fromHex('00')])
     const size = Buffer.alloc(4)
     size.writeUInt32LE(block.length)
-    expect(codeOf(LZ4, Buffer.concat([fromHex('04224d18604082'), size, block, fromHex('00000000')]))).to.equal(
-      KAFKA.messageTooLarge
-    )
+    const withBlocks = (count: number): Uint8Array => fromHex(`04224d18604082${'020000001061'.repeat(count)}00000000`)
+
+    expect(codeOf(LZ4, Buffer.concat([fromHex('04224d18604082'), size, block, fromHex('00000000')])))
+      .to.equal(KAFKA.corruptMessage)
+    expect([0, 1].map(more => codeOf(LZ4, withBlocks(LZ4_BLOCKS_MAX + more))))
+      .to.deep.equal([undefined, KAFKA.messageTooLarge])
+  })
+
+  it('is read from LZ4 blocks that refer to earlier ones, if its frame allows that', () => {
+    // "ping" as it is, and a block that copies 8 bytes from 4 bytes before, and adds "pongs"
+    const frame = (flags: string): Uint8Array =>
+      fromHex(`04224d18${flags}40c00400008070696e670900000004040050706f6e677300000000`)
+
+    expect(toText(decompressRecords(LZ4, frame('40')))).to.equal('pingpingpingpongs')
+    expect(codeOf(LZ4, frame('60'))).to.equal(KAFKA.corruptMessage)
   })
 
   it('is rejected if its zstd frames would take much memory', () => {
@@ -75,19 +90,15 @@ describe('a compressed batch', () => {
     expect(toText(decompressRecords(LZ4, fromHex(first + second)))).to.equal('pingpong')
   })
 
-  it("is the same after the addon's lz4, for both decoders", function () {
+  it('is the same after our LZ4, which stores a block as it is unless that shrinks', () => {
     const text = Buffer.from(Array.from({ length: 9_000 }, (_, index) => `{"order":${index},"item":"book"}`).join())
     const noise = createHash('shake128', { outputLength: 70_000 }).digest()
     const short = Array.from({ length: 40 }, (_, length) => Buffer.alloc(length, 'ab'))
     for (const plain of [text, noise, Buffer.concat([noise.subarray(0, 600), Buffer.alloc(70_000)]), ...short]) {
-      const compressed = compressLz4(plain) ?? lacks(this, 'the addon')
-
-      expect([plain.equals(decompressRecords(LZ4, compressed)), plain.equals(lz4(compressed))]).to.deep.equal([
-        true,
-        true
-      ])
+      expect(plain.equals(decompressRecords(LZ4, compressLz4(plain)))).to.equal(true)
     }
-    expect(compressLz4(text)!.length).to.be.lessThan(text.length / 5)
+    expect(compressLz4(text).length).to.be.lessThan(text.length / 5)
+    expect(compressLz4(noise).length).to.equal(7 + 2 * 4 + noise.length + 4)
   })
 
   it('is rejected if it is cut off, or of an unknown kind', () => {

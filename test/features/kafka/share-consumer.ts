@@ -1,7 +1,7 @@
 /** A member of a share group with a session on one node, for one partition. Each call is one request. */
 import { heightsOf } from '../../../src/chain/heights.js'
 import { Codec } from '../../../src/chain/index.js'
-import { BATCH_HEADER_BYTES, finishBatch } from '../../../src/chain/packs/kafka-records.js'
+import { BATCH_HEADER_BYTES, finishBatch } from '../../../src/chain/packs/batch-header.js'
 import { locateBatches } from '../../../src/features/kafka/share/acquired-batches.js'
 import { CODEC_BITS } from '../../../src/features/kafka/wire/batch.js'
 import { decompressRecords } from '../../../src/features/kafka/wire/compression.js'

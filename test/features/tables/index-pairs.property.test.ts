@@ -9,7 +9,7 @@ import {
   seekTerms,
   STILL_SEARCHING
 } from '../../../src/features/tables/node/keys/candidates.js'
-import { indexedNamesOf, indexPairsOf, pureIndexPairsOf } from '../../../src/features/tables/node/keys/index-pairs.js'
+import { indexedNamesOf, indexPairsOf } from '../../../src/features/tables/node/keys/index-pairs.js'
 import { ANY_HASH, hashAt, indexHashOf, PAIR_WORDS, pairOf } from '../../../src/storage/segments/key-pairs.js'
 import type { Frame, RecordParts } from '../../../src/chain/index.js'
 
@@ -44,28 +44,16 @@ function frameOf (records: readonly RecordParts[]): Frame {
 }
 
 describe('the pairs of a key index', () => {
-  it('are the same with and without the addon', async () => {
-    await fc.assert(
-      fc.property(recordsWith(20), records => {
-        const frames = [frameOf(records)]
-        expect(indexPairsOf(frames, SEGMENT, NAMES)).to.deep.equal(pureIndexPairsOf(frames, SEGMENT, NAMES))
-      }),
-      RUNS
-    )
-  })
-
   it('have one reserved hash for more than 8 headers, unless the record has 16 bytes for each', () => {
     const ofHeader = indexHashOf(keyTerm(fromText('\x03tag\x02a')).digest)
-    for (const pairsOf of [indexPairsOf, pureIndexPairsOf]) {
-      const hashesOf = (count: number, recordBytes: number): number[] => {
-        const headers = Array.from({ length: count }, () => ({ name: 'tag', value: fromText('a') }))
-        const value = new Uint8Array(recordBytes - encodeRecord({ headers }).length)
-        const pairs = pairsOf([frameOf([{ headers, value }])], SEGMENT, NAMES)
-        return Array.from({ length: pairs.length / PAIR_WORDS }, (_, index) => hashAt(pairs, PAIR_WORDS * index))
-      }
-      expect([hashesOf(8, 60), hashesOf(9, 143), hashesOf(9, 144)])
-        .to.deep.equal([Array(8).fill(ofHeader), [ANY_HASH], Array(9).fill(ofHeader)])
+    const hashesOf = (count: number, recordBytes: number): number[] => {
+      const headers = Array.from({ length: count }, () => ({ name: 'tag', value: fromText('a') }))
+      const value = new Uint8Array(recordBytes - encodeRecord({ headers }).length)
+      const pairs = indexPairsOf([frameOf([{ headers, value }])], SEGMENT, NAMES)
+      return Array.from({ length: pairs.length / PAIR_WORDS }, (_, index) => hashAt(pairs, PAIR_WORDS * index))
     }
+    expect([hashesOf(8, 60), hashesOf(9, 143), hashesOf(9, 144)])
+      .to.deep.equal([Array(8).fill(ofHeader), [ANY_HASH], Array(9).fill(ofHeader)])
   })
 
   it('lead to exactly the records that match a selector, within a range and in both orders', async () => {

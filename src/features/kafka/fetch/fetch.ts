@@ -4,7 +4,7 @@
  */
 import { onAbort } from '../../../base/abort.js'
 import { ClosedError } from '../../../base/errors.js'
-import { BATCH_HEADER_BYTES } from '../../../chain/packs/kafka-records.js'
+import { BATCH_HEADER_BYTES } from '../../../chain/packs/batch-header.js'
 import { KAFKA } from '../wire/errors.js'
 import { FetchQuota } from './fetch-quota.js'
 import { FetchSessions } from './fetch-sessions.js'

@@ -12,9 +12,10 @@ import {
   receivedFrames
 } from '../../../chain/index.js'
 import { countOf } from '../../../chain/heights.js'
-import { BATCH_HEADER_BYTES } from '../../../chain/packs/kafka-records.js'
-import { compressBatches, emptyBatch, markAppendTime, nativeBatches, recodeBatch, toBatches } from '../wire/batch.js'
+import { BATCH_HEADER_BYTES } from '../../../chain/packs/batch-header.js'
+import { compressBatches, emptyBatch, markAppendTime, recodeBatch, toBatches, toBatchesIn } from '../wire/batch.js'
 import { ResponseMemory } from './response-memory.js'
+import { recordsBytesMax } from '../../../chain/packs/pack-layout.js'
 import type { Height } from '../../../chain/index.js'
 import type { Emptied } from '../wire/batch.js'
 import type { Outcome } from './fetch-sessions.js'
@@ -26,16 +27,8 @@ import type { Clock } from '../../../base/clock.js'
 const CACHE_BYTES_MAX = 32 * 1024 * 1024
 /** the size from which a frame's batches are cached. Converting a smaller frame again costs less than caching it */
 const CACHED_BYTES_MIN = 4 * 1024
-/**
- * The maximum number of bytes that Kafka batches take for each byte of the frames that they are converted from; see
- * `toBatches`.
- */
-const BATCHES_GROWTH = 1.02
 /** the first version of Fetch whose clients know zstd */
 export const ZSTD_VERSION = 10
-
-/** receives two numbers from each native conversion: how many bytes of frames, and how many records, were converted */
-const CONVERTED = new Uint32Array(2)
 
 /** A partition's part of a response. */
 export interface Found extends Outcome {
@@ -104,31 +97,28 @@ export class ResponseFiller {
 
   /**
    * Works like `takeAll`, for a `piece` that holds consecutive frames as they are stored. If the consumer is far behind
-   * (`isHistory`), the native addon converts as many of these frames as possible in one call.
+   * (`isHistory`), as many of these frames as possible are converted together, in reused memory.
    */
   takePiece (served: Served, piece: Uint8Array, taken: Taken): boolean {
     const { content, hasAppendTime } = served.format
     const { found, from, bytesMax, session } = taken
-    const native = nativeBatches
-    if (!taken.isHistory || hasAppendTime || native == null) {
+    if (!taken.isHistory || hasAppendTime) {
       return this.takeAll(served, headersOf(piece), taken)
     }
     const first = new Frame(piece)
     const skipped = Math.max(0, from - first.height)
-    const room = Math.max(0, Math.min(Math.ceil(piece.length * BATCHES_GROWTH), bytesMax - found.bytes))
-    const batches = this.#memory.write(
-      session,
-      room,
-      memory => native.toBatches(piece, content === 'records', memory, CONVERTED)
-    )
-    const bytes = CONVERTED[0]!
-    const records = CONVERTED[1]!
+    const room = Math.max(0, Math.min(recordsBytesMax(piece.length), bytesMax - found.bytes))
+    let converted = { length: 0, framesBytes: 0, records: 0 }
+    const batches = this.#memory.write(session, room, memory => {
+      converted = toBatchesIn(memory, piece, content)
+      return converted.length
+    })
     if (batches.length > 0) {
-      this.add(batches, records - skipped, taken)
+      this.add(batches, converted.records - skipped, taken)
       taken.batchBytes = Math.min(batches.length, first.length)
     }
 
-    return this.takeAll(served, headersOf(piece.subarray(bytes)), taken)
+    return this.takeAll(served, headersOf(piece.subarray(converted.framesBytes)), taken)
   }
 
   /**

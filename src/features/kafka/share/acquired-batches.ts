@@ -1,22 +1,12 @@
 /** Finds out which records the batches of a read contain, and reduces the batches to the acquired records. */
 import { countOf, joined, runsOf } from '../../../chain/heights.js'
 import { Codec, concat } from '../../../chain/index.js'
-import {
-  BATCH_HEADER_BYTES,
-  CRC_END,
-  finishBatch,
-  LENGTH_END,
-  RecordReader
-} from '../../../chain/packs/kafka-records.js'
+import { BATCH_AT, BATCH_HEADER_BYTES, CRC_END, finishBatch, LENGTH_END } from '../../../chain/packs/batch-header.js'
+import { FieldReader } from '../../../chain/packs/batch-reader.js'
 import { CODEC_BITS, compressBatches } from '../wire/batch.js'
 import { decompressRecords } from '../wire/compression.js'
 import { splitByRuns } from './record-locks.js'
 import type { Run } from '../../../chain/heights.js'
-
-/** the positions of fields in a batch's header */
-const LENGTH_AT = 8
-const LAST_OFFSET_DELTA_AT = 23
-const COUNT_AT = 57
 
 /** One batch, and the offsets that it covers. */
 export interface LocatedBatch extends Run {
@@ -34,9 +24,15 @@ export function locateBatches (pieces: readonly Uint8Array[]): LocatedBatch[] {
     const view = viewOf(piece)
     for (let at = 0; at < piece.length;) {
       const from = Number(view.getBigInt64(at))
-      const to = from + view.getInt32(at + LAST_OFFSET_DELTA_AT) + 1
-      const end = at + LENGTH_END + view.getInt32(at + LENGTH_AT)
-      batches.push({ from, to, bytes: piece.subarray(at, end), count: view.getInt32(at + COUNT_AT), unpackedBytes: 0 })
+      const to = from + view.getInt32(at + BATCH_AT.lastOffsetDelta) + 1
+      const end = at + LENGTH_END + view.getInt32(at + BATCH_AT.length)
+      batches.push({
+        from,
+        to,
+        bytes: piece.subarray(at, end),
+        count: view.getInt32(at + BATCH_AT.count),
+        unpackedBytes: 0
+      })
       at = end
     }
   }
@@ -77,7 +73,7 @@ function reduced (batch: LocatedBatch, runs: readonly Run[]): Uint8Array {
   const attributes = attributesOf(batch.bytes)
   const records = recordsIn(batch, runs).map(({ bytes }) => bytes)
   const plain = concat([batch.bytes.subarray(0, BATCH_HEADER_BYTES), ...records])
-  viewOf(plain).setInt32(COUNT_AT, records.length)
+  viewOf(plain).setInt32(BATCH_AT.count, records.length)
   finishBatch(plain, Codec.none)
   const result = compressBatches(plain, attributes & CODEC_BITS)
   finishBatch(result, attributesOf(result) | attributes & ~CODEC_BITS)
@@ -88,11 +84,11 @@ function reduced (batch: LocatedBatch, runs: readonly Run[]): Uint8Array {
 /** Returns a batch's records in ascending runs. Their bytes are valid until the next batch is decompressed. */
 function recordsIn (batch: LocatedBatch, runs: readonly Run[]): Array<{ offset: number, bytes: Uint8Array }> {
   const plain = decompressRecords(attributesOf(batch.bytes) & CODEC_BITS, batch.bytes.subarray(BATCH_HEADER_BYTES))
-  const reader = new RecordReader(plain, what => new Error(`The batch at offset ${batch.from} is invalid: ${what}`))
+  const reader = new FieldReader(plain, what => new Error(`The batch at offset ${batch.from} is invalid: ${what}`))
   batch.unpackedBytes += plain.length
   const records = []
   let index = 0
-  while (reader.at < reader.length && index < runs.length) {
+  while (reader.at < plain.length && index < runs.length) {
     const start = reader.at
     const length = reader.signed()
     const end = reader.at + length
@@ -103,7 +99,7 @@ function recordsIn (batch: LocatedBatch, runs: readonly Run[]): Array<{ offset: 
       index++
     }
     if (offset >= (runs[index]?.from ?? Infinity)) {
-      records.push({ offset, bytes: reader.bytes.subarray(start, end) })
+      records.push({ offset, bytes: plain.subarray(start, end) })
     }
     reader.at = end
   }

@@ -3,6 +3,7 @@ import { BlockCursor, FRAME_BYTES_MAX, keyRangeOfRecord, timeOfRecord } from '..
 import { KAFKA, KafkaError } from '../wire/errors.js'
 import { AFTER_MS_DEFAULT } from './config-definitions.js'
 import { cleanupOf, configsFrom, hasAppendTime, messageBytesDefault } from './topic-configs.js'
+import type { RecordsSummary } from '../../../chain/packs/batch-reader.js'
 import type { Frame, Settings } from '../../../chain/index.js'
 import type { KafkaConfigs } from '../../../chain/pb/catalog.pb.js'
 import type { CatalogActor } from '../../../cluster/catalog.js'
@@ -88,10 +89,11 @@ export function checkLargeRecords (
 /** Checks the keys and the times of a batch's records. @throws {RecordError} for the first one that isn't accepted */
 export function checkRecords (
   frames: readonly Frame[],
+  { hasNullKey, earliestMs, latestMs }: RecordsSummary,
   { needsKeys, beforeMsMax, afterMsMax }: TopicPolicy,
   nowMs: number
 ): void {
-  if (!needsKeys && beforeMsMax === Infinity && afterMsMax === Infinity) {
+  if (!(needsKeys && hasNullKey) && nowMs - earliestMs <= beforeMsMax && latestMs - nowMs <= afterMsMax) {
     return
   }
   let index = 0

@@ -3,20 +3,20 @@
  * header. In a companion, each block contains a record that a compaction has kept, and counts as that record.
  */
 import { crc32 } from 'node:zlib'
-import { addon } from '../../../../base/addon.js'
-import { BrokenChainError, InvariantError, MalformedRecordError } from '../../../../base/errors.js'
+import { BrokenChainError, MalformedRecordError } from '../../../../base/errors.js'
 import {
   BlockCursor,
   BlockKind,
   checkRecord,
-  encodedHeadersOf,
   fromText,
-  keyOfRecord,
+  HASH_BYTES,
+  headerRangesOf,
+  keyRangeOfRecord,
   kindOf,
   Survivor
 } from '../../../../chain/index.js'
-import { sha256Hex } from '../../../../chain/platform/sha256.js'
-import { ANY_HASH, indexHashOf, PAIR_WORDS, pairOf } from '../../../../storage/segments/key-pairs.js'
+import { digestsOf } from '../../../../chain/ranges.js'
+import { ANY_HASH, indexHashOfWords, PAIR_WORDS, setPair } from '../../../../storage/segments/key-pairs.js'
 import type { Descriptor, Frame, Settings } from '../../../../chain/index.js'
 
 /**
@@ -26,23 +26,14 @@ import type { Descriptor, Frame, Settings } from '../../../../chain/index.js'
 const HEADERS_MIN = 8
 const BYTES_PER_HEADER = 16
 
-/** The addon's part `terms`, which `native/terms.c` describes. */
-export interface NativeTerms {
-  pairs(frame: Uint8Array, names: Uint8Array, firstOrdinal: number, words: Uint32Array): number
-}
-
-const nativeTerms = addon.terms as NativeTerms | undefined
-
 /** The names of the headers that an index has. */
 export interface IndexedNames {
   readonly names: readonly string[]
-  /** the sorted names, each after a byte with its length */
-  readonly bytes: Uint8Array
   /** the checksum by which a file tells which names it has; 0 if there are none */
   readonly tag: number
 }
 
-const NO_NAMES: IndexedNames = { names: [], bytes: new Uint8Array(), tag: 0 }
+const NO_NAMES: IndexedNames = { names: [], tag: 0 }
 const KNOWN_NAMES = new WeakMap<readonly string[], IndexedNames>()
 
 export function indexedNamesOf ({ indexedHeaders: names }: Pick<Settings, 'indexedHeaders'> = {}): IndexedNames {
@@ -52,7 +43,7 @@ export function indexedNamesOf ({ indexedHeaders: names }: Pick<Settings, 'index
   let known = KNOWN_NAMES.get(names)
   if (known == null) {
     const bytes = fromText(names.toSorted().map(name => String.fromCharCode(name.length) + name).join(''))
-    known = { names, bytes, tag: crc32(bytes) }
+    known = { names, tag: crc32(bytes) }
     KNOWN_NAMES.set(names, known)
   }
 
@@ -63,41 +54,60 @@ export type IndexedSegment = Pick<Descriptor, 'baseHeight'> & { readonly setting
 
 /** Returns the pairs of a segment's frames, ordered by their ordinals. */
 export function indexPairsOf (frames: readonly Frame[], segment: IndexedSegment, indexed: IndexedNames): Uint32Array {
-  if (nativeTerms == null || kindOf(segment.settings.name).holds === 'survivors') {
-    return pureIndexPairsOf(frames, segment, indexed)
+  const all = frames.map(frame => pairsOfFrame(frame, segment, indexed.names))
+  if (all.length === 1) {
+    return all[0]!
   }
-  const pairsMaxOf = ({ count, length }: Frame): number =>
-    indexed.names.length === 0 ? count : count * (1 + HEADERS_MIN) + Math.floor(length / BYTES_PER_HEADER)
-  const words = new Uint32Array(PAIR_WORDS * frames.reduce((sum, frame) => sum + pairsMaxOf(frame), 0))
-  let used = 0
-  for (const { bytes, height } of frames.filter(({ kind }) => kind === BlockKind.data)) {
-    const written = nativeTerms.pairs(bytes, indexed.bytes, height - segment.baseHeight, words.subarray(used))
-    if (written < 0) {
-      throw new InvariantError(`the frame at height ${height} has blocks that are no records`)
-    }
-    used += written
+  const words = new Uint32Array(all.reduce((sum, { length }) => sum + length, 0))
+  let at = 0
+  for (const pairs of all) {
+    words.set(pairs, at)
+    at += pairs.length
   }
 
-  return words.slice(0, used)
+  return words
 }
 
-/** Like `indexPairsOf`, without the addon. */
-export function pureIndexPairsOf (
-  frames: readonly Frame[],
-  { baseHeight, settings }: IndexedSegment,
-  { names }: IndexedNames
-): Uint32Array {
-  const words: number[] = []
-  for (const frame of frames) {
-    for (const cursor = new BlockCursor(frame); cursor.next();) {
-      const record = indexedRecordAt(cursor, settings)
-      if (record != null) {
-        hashesOfRecord(record, names).forEach(hash => words.push(...pairOf(hash, cursor.height - baseHeight)))
-      }
+function pairsOfFrame (frame: Frame, segment: IndexedSegment, names: readonly string[]): Uint32Array {
+  const frameAt = frame.bytes.byteOffset
+  const first = frame.height - segment.baseHeight
+  /** the range of the frame that each pair's hash covers, and the index of its block */
+  const bounds: number[] = []
+  const indexes: number[] = []
+  /** the numbers of the pairs that get `ANY_HASH` instead */
+  const unhashed: number[] = []
+  for (const cursor = new BlockCursor(frame); cursor.next();) {
+    const record = indexedRecordAt(cursor, segment.settings)
+    if (record == null) {
+      continue
+    }
+    const recordAt = record.byteOffset - frameAt
+    const key = keyRangeOfRecord(record)
+    if (key != null) {
+      bounds.push(recordAt + key.from, recordAt + key.to)
+      indexes.push(cursor.index)
+    }
+    let headers = names.length === 0 ? [] : headerRangesOf(record, names)
+    if (headers.length > Math.max(HEADERS_MIN, record.length / BYTES_PER_HEADER)) {
+      unhashed.push(indexes.length)
+      headers = [{ from: 0, to: 0 }]
+    }
+    for (const { from, to } of headers) {
+      bounds.push(recordAt + from, recordAt + to)
+      indexes.push(cursor.index)
     }
   }
 
-  return Uint32Array.from(words)
+  const digests = digestsOf(frame.bytes, bounds)
+  const pairs = new Uint32Array(PAIR_WORDS * indexes.length)
+  for (let pair = 0; pair < indexes.length; pair++) {
+    const at = pair * HASH_BYTES
+    const hash = indexHashOfWords(digests.getUint32(at), digests.getUint32(at + 4))
+    setPair(pairs, PAIR_WORDS * pair, hash, first + indexes[pair]!)
+  }
+  unhashed.forEach(pair => setPair(pairs, PAIR_WORDS * pair, ANY_HASH, first + indexes[pair]!))
+
+  return pairs
 }
 
 /** Returns a block's record; undefined for control blocks, erased blocks, and a companion's plans and manifests. */
@@ -118,13 +128,4 @@ export function indexedRecordAt (cursor: BlockCursor, { name }: Pick<Settings, '
     }
     throw err
   }
-}
-
-function hashesOfRecord (record: Uint8Array, names: readonly string[]): number[] {
-  const key = keyOfRecord(record)
-  const ofKey = key == null ? [] : [indexHashOf(sha256Hex(key))]
-  const headers = names.length === 0 ? [] : encodedHeadersOf(record, names)
-  const isTooMany = headers.length > Math.max(HEADERS_MIN, record.length / BYTES_PER_HEADER)
-
-  return ofKey.concat(isTooMany ? [ANY_HASH] : headers.map(header => indexHashOf(sha256Hex(header))))
 }

@@ -1,21 +1,20 @@
-/** Gives the addon's packs and codecs the same nearly valid input as their twins in TypeScript, and compares them. */
+/** Gives packs and codecs input that is nearly valid, and checks that what they accept is converted without a loss. */
 import { InvalidFrameError } from '../../src/base/errors.js'
 import {
-  compressLz4,
   compressZstd,
   decodeInJavaScript,
   decompressWithoutAddon,
   isPortableZstd
 } from '../../src/chain/packs/codecs.js'
-import { canPack, framesOf, packFrames, parsePack, toHex, unpackFrames } from '../../src/chain/index.js'
-import { nativeCodecs, nativePacks } from '../../src/chain/platform/native.js'
-import { PACK_AT } from '../../src/chain/packs/pack-layout.js'
-import { lz4 } from '../../src/features/kafka/wire/compression.js'
-import { KafkaError } from '../../src/features/kafka/wire/errors.js'
+import { batchOfPack, canPack, framesOf, packFrames, parsePack, toHex, unpackFrames } from '../../src/chain/index.js'
+import { nativeCodecs } from '../../src/chain/platform/native.js'
+import { BATCH_HEADER_BYTES } from '../../src/chain/packs/batch-header.js'
+import { batchOf, split } from '../../src/chain/packs/pack-sections.js'
+import { compressLz4, decompressLz4 } from '../../src/features/kafka/wire/lz4.js'
 import { randomInteger } from '../../src/replication/random.js'
 import { producer, unplacedFrame } from '../chain/examples.js'
 import { eventsOf, forged, partsOfPack, placed, TIME_MS, unplaced, withChecksum } from '../chain/packs.js'
-import { mutated } from './mutate.js'
+import { alone, mutated } from './mutate.js'
 import type { Content } from '../../src/chain/index.js'
 import type { Random } from '../../src/replication/random.js'
 
@@ -32,12 +31,12 @@ export const PACKS = canPack ? FRAMES.map(([content, frames]) => packFrames(fram
 const PLAIN = [...FRAMES.map(([, frames]) => frames), Buffer.alloc(300, 'abc')]
 const [ZSTD, LZ4] = [
   PLAIN.flatMap(bytes => compressZstd(bytes) ?? []),
-  PLAIN.flatMap(bytes => compressLz4(bytes) ?? [])
+  PLAIN.map(compressLz4)
 ]
 const OUTPUT_BYTES = 4096
 
-/** Tries one input of each kind, and returns the kinds whose input was valid. @throws if the twins disagree */
-export function compareTwins (seed: number): string[] {
+/** Tries one input of each kind, and returns the kinds whose input was valid. @throws if something is lost */
+export function tryPacks (seed: number): string[] {
   const random = { seed }
   const pack = PACKS[seed % PACKS.length]!
   const parts = partsOfPack(pack)
@@ -49,7 +48,7 @@ export function compareTwins (seed: number): string[] {
   const kinds = {
     'forged packs': () => compareUnpacking(forgery),
     'damaged packs': () => compareUnpacking(withChecksum(mutated([pack.bytes], random))),
-    frames: () => comparePacking(alone(mutated([frames], random)), content, random),
+    frames: () => comparePacking(alone(mutated([frames], random)), content),
     zstd: () => compareZstd(alone(mutated(ZSTD, random)), random),
     lz4: () => compareLz4(alone(mutated(LZ4, random)), random)
   }
@@ -63,36 +62,29 @@ export function compareTwins (seed: number): string[] {
   }).map(([kind]) => kind)
 }
 
+/** A pack that is accepted must have exactly the batch that its frames convert to. */
 function compareUnpacking (bytes: Buffer): boolean {
-  const own = alone(bytes)
-  const output = Buffer.allocUnsafeSlow(bytes.length < 28 ? 0 : bytes.readUInt32LE(PACK_AT.framesBytes) % 65_536)
-  const isTaken = nativePacks!.unpack(own, output)
-  const [found, expected] = [true, false].map(withAddon =>
-    unless(InvalidFrameError, () => unpackFrames(parsePack(own), undefined, withAddon))
-  )
-  same(found, expected, 'the frames')
-  if (expected != null && parsePack(own).content != null) {
-    same(isTaken ? output : undefined, expected, 'the frames of the addon alone')
+  const frames = unless(InvalidFrameError, () => unpackFrames(parsePack(alone(bytes))))
+  const pack = frames && parsePack(bytes)
+  if (pack?.content != null) {
+    const batch = batchOfPack(pack, pack.content)!
+    const { records } = partsOfPack(pack)
+    const expected = split(frames!, pack.content)
+    same(records, expected?.records, 'the records')
+    same(batch, batchOf(expected!, batch.subarray(BATCH_HEADER_BYTES)), 'the batches')
   }
 
-  return expected != null
+  return frames != null
 }
 
-function comparePacking (frames: Buffer, content: Content, random: Random): boolean {
-  nativePacks!.pack(frames, content === 'records', Buffer.allocUnsafeSlow(randomInteger(random, 0, 1024)))
-  nativePacks!.salt(alone(frames), 128, randomInteger(random, 0, 14), 4, Buffer.alloc(16))
+function comparePacking (frames: Buffer, content: Content): boolean {
   const all = unless(InvalidFrameError, () => [...framesOf(frames)]) ?? []
   if (all.length === 0 || all.some(({ height }, index) => index > 0 && height !== all[index - 1]!.end)) {
     return false
   }
-  const [found, expected] = [true, false].map(withAddon => packFrames(frames, { content }, withAddon))
-  if (expected?.content != null) { // only TypeScript checks the names of headers, which either form preserves
-    same(found?.bytes, expected.bytes, 'the packs')
-  }
-  for (const pack of [found, expected].filter(each => each != null)) {
-    for (const withAddon of [true, false]) {
-      same(unpackFrames(parsePack(pack.bytes), undefined, withAddon), frames, 'the frames before and after')
-    }
+  const pack = packFrames(frames, { content })
+  if (pack != null) {
+    same(unpackFrames(parsePack(pack.bytes)), frames, 'the frames before and after')
   }
 
   return true
@@ -116,22 +108,11 @@ function compareZstd (bytes: Buffer, random: Random): boolean {
 }
 
 function compareLz4 (bytes: Buffer, random: Random): boolean {
-  const output = Buffer.allocUnsafeSlow(randomInteger(random, 1, OUTPUT_BYTES))
-  const length = nativeCodecs!.unlz4(bytes, output)
-  const plain = unless(KafkaError, () => lz4(bytes))
-  same(
-    length < 0 ? undefined : output.subarray(0, length),
-    plain != null && plain.length <= output.length ? plain : undefined,
-    'the contents'
-  )
+  const plain = decompressLz4(bytes, randomInteger(random, 1, OUTPUT_BYTES))
+  const input = typeof plain === 'string' ? bytes : plain
+  same(decompressLz4(compressLz4(input), input.length) as Uint8Array, input, 'the bytes before and after')
 
-  const input = alone(plain ?? bytes)
-  const written = nativeCodecs!.lz4(input, output)
-  if (written >= 0) {
-    same(lz4(output.subarray(0, written)), input, 'the bytes before and after')
-  }
-
-  return length >= 0
+  return typeof plain !== 'string'
 }
 
 function same (found: Uint8Array | undefined, expected: Uint8Array | undefined, what: string): void {
@@ -150,12 +131,4 @@ function unless<T> (kind: abstract new(...args: never[]) => Error, call: () => T
     }
     return undefined
   }
-}
-
-/** Copies bytes into an allocation of exactly their length, beyond which a sanitizer notices any access. */
-export function alone (bytes: Uint8Array): Buffer {
-  const copy = Buffer.allocUnsafeSlow(bytes.length)
-  copy.set(bytes)
-
-  return copy
 }

@@ -162,7 +162,9 @@ export class BatchReader extends FieldReader implements RecordsSummary {
       view.setUint32(to, size, true)
       to = dataAt
       if (hasRecords) {
-        target[to++] = (valueBytes === NONE ? NO_VALUE : 0) | (hasTime ? HAS_TIME : 0)
+        const valueFlag = valueBytes === NONE ? NO_VALUE : 0
+        const timeFlag = hasTime ? HAS_TIME : 0
+        target[to++] = valueFlag | timeFlag
         if (hasTime) {
           view.setUint32(to, timeMs, true)
           view.setUint16(to + 4, timeMs / 2 ** 32, true)

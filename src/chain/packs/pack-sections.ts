@@ -97,7 +97,9 @@ export function split (bytes: Uint8Array, content: Content): Split | undefined {
     derived.fill(0)
     side[sideBytes] = frame.count
     side[sideBytes + 1] = frame.count >>> 8
-    side[sideBytes + ENTRY_AT.flags] = (hasSeed ? HAS_SEED : 0) | (batch.timedCount > timedCount ? HAS_TIMES : 0)
+    const seedFlag = hasSeed ? HAS_SEED : 0
+    const timesFlag = batch.timedCount > timedCount ? HAS_TIMES : 0
+    side[sideBytes + ENTRY_AT.flags] = seedFlag | timesFlag
     writeFields(frame, side, sideBytes)
     if (beforeAt != null) {
       mask(side, sideBytes + ENTRY_AT.fields, sideBytes + ENTRY_AT.hashes, bytes, beforeAt)

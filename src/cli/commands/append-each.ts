@@ -135,7 +135,7 @@ class EachAppend {
     if (isRefused && late.written > 0 && !late.isUncertain) {
       return new UnfinishedError(err, [...lines, ...this.#afterLateRecords(line)], { ...this.done, line })
     }
-    if (late.plain > 0 && late.written + Number(late.isUncertain) > 0) {
+    if (late.plain > 0 && (late.written > 0 || late.isUncertain)) {
       const records = formatCount(late.plain, 'record')
       lines.push(`from line ${line} on, up to ${records} without an id may have been written. Check the stream first`)
     }

@@ -63,7 +63,7 @@ export class TimeBoundsBuilder {
 
 /**
  * Returns the nearest ordinal whose run may have a time in a range, from `start` on in the direction `step`; undefined
- * if there is none. No record follows the last run.
+ * if no run may have one. No record follows the last run.
  *
  * @param runOrdinals - the number of ordinals in a run
  */

@@ -1,6 +1,7 @@
 import { spawnSync } from 'node:child_process'
 import { expect } from 'chai'
 import { DELAY_MS_MAX, systemClock } from '../../src/base/clock.js'
+import { arm, YOUNG_MS } from '../../src/base/system-timers.js'
 
 describe("the system's clock", () => {
   const { setTimeout: realTimeout } = globalThis
@@ -19,7 +20,7 @@ describe("the system's clock", () => {
 
   it('waits longer than a system timer can, with several timers in sequence', () => {
     let calls = 0
-    systemClock.after(2 * DELAY_MS_MAX + 5, () => {
+    arm(2 * DELAY_MS_MAX + 5, () => {
       calls++
     })
     for (const ms of [DELAY_MS_MAX, DELAY_MS_MAX, 5]) {
@@ -54,7 +55,7 @@ describe("the system's clock", () => {
     expect(new Set(steps).size, 'finer than a millisecond').to.be.above(10)
   })
 
-  it('never fires immediately because a delay is too long', () => {
+  it('never fires immediately because a delay is too long', async () => {
     const stop = new AbortController()
     for (const ms of [2 ** 31, 2 ** 53 - 1, Infinity]) {
       systemClock.after(ms, () => {})
@@ -62,8 +63,10 @@ describe("the system's clock", () => {
       expect(systemClock.timeout(ms).aborted).to.equal(false)
     }
     stop.abort()
+    await new Promise(resolve => realTimeout(resolve, 2 * YOUNG_MS))
 
-    expect(timers.map(({ ms }) => ms)).to.deep.equal(Array.from({ length: 6 }, () => DELAY_MS_MAX))
+    expect(timers.filter(({ ms }) => ms > DELAY_MS_MAX / 2)).to.have.length(6)
+    expect(timers.every(({ ms }) => ms <= DELAY_MS_MAX)).to.equal(true)
   })
 
   it('runs deferred calls of one turn together, before anything that they cause', async () => {

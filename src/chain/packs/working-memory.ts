@@ -1,4 +1,5 @@
 /** Memory that codecs and packs reuse in this thread, because its size would make allocating it slow. */
+import { dropSlab } from '../../base/protobuf-writer.js'
 import { nativeCodecs } from '../platform/native.js'
 
 const all: WorkingMemory[] = []
@@ -33,4 +34,5 @@ export class WorkingMemory {
 export function wipeWorkingMemory (): void {
   all.forEach(memory => memory.wipe())
   nativeCodecs?.wipe()
+  dropSlab()
 }

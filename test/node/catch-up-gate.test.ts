@@ -30,7 +30,7 @@ describe('the gate before data that may have been erased', () => {
     gate = new CatchUpGate({
       cluster: 'cluster',
       catalogStream,
-      heads: { confirm: async () => true },
+      heads: { confirm: async () => true, isInformed: () => true },
       pressure: { onSample },
       machineClock
     })

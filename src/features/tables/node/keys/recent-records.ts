@@ -58,7 +58,7 @@ export class RecentRecords {
       return undefined
     }
     const { digestCount } = recent.terms
-    const isMatch = selector.matchedBy(recent.terms).length > 0
+    const isMatch = selector.matches(recent.terms)
     this.#count((recent.terms.digestCount - digestCount) * DIGEST_BYTES)
     if (!isMatch) {
       return undefined

@@ -227,8 +227,8 @@ export class CoreStream<T = unknown, In = InputOf<T>> {
     parts.context.calls.keep(this)
 
     return Array.isArray(data)
-      ? this.#appender.appendList(data, item => parts.prepare(item), options)
-      : this.#appender.append(parts.prepare(data), options)
+      ? await this.#appender.appendList(data, item => parts.prepare(item), options)
+      : await this.#appender.append(parts.prepare(data), options)
   }
 
   #checkAppend (given: StreamAppendOptions | undefined): CheckedAppend {

@@ -154,13 +154,15 @@ export class FeatureList {
   }
 
   /** Appends a frame that has `expectKey` or `ifNone`. @throws {InvalidArgumentError} if no feature handles that */
-  async appendIf (owner: SegmentOwner, request: AppendRequest, caller: string): Promise<ShardAppendResult> {
+  appendIf (owner: SegmentOwner, request: AppendRequest, caller: string): Promise<ShardAppendResult> {
     for (const { rules } of this.#features) {
       if (rules?.appendIf != null) {
-        return await rules.appendIf(owner, request, caller)
+        return rules.appendIf(owner, request, caller)
       }
     }
 
-    throw new InvalidArgumentError("This node can't check conditions. Append without ifHeight, ifAbsent and ifNone")
+    return Promise.reject(
+      new InvalidArgumentError("This node can't check conditions. Append without ifHeight, ifAbsent and ifNone")
+    )
   }
 }

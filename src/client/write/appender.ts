@@ -26,9 +26,13 @@ import type { ClientContext } from '../client-context.js'
 /** Consecutive calls of the `SharedWriter`. They run concurrently, and take one turn among the other appends. */
 interface SharedRun {
   /** the value of `#lastTurn` as long as no other append was called after them */
-  readonly turn: Promise<unknown> | undefined
-  readonly begun: Promise<SharedWriter>
+  readonly turn: Promise<unknown>
+  /** a promise if the run has to wait for earlier appends */
+  readonly begun: SharedWriter | Promise<SharedWriter>
+  /** resolves `turn` */
   readonly end: () => void
+  /** true once a call has reached the writer */
+  hasSent: boolean
   /** the number of calls without a result */
   calls: number
   /** how many of those are plain appends, which only take part to keep their place in the order */
@@ -127,7 +131,7 @@ export class Appender<W extends Appending, R> {
   async append (data: RecordInput, options: AppendOptions | undefined): Promise<R> {
     const call = this.#callOf([this.#toTransientBytes(data)], options)
 
-    return unlessAborted(this.#appendOne(call), call.options.signal)
+    return await unlessAborted(this.#appendOne(call), call.options.signal)
   }
 
   /**
@@ -256,7 +260,7 @@ export class Appender<W extends Appending, R> {
     const { blocks, options } = call
     const generation = this.#generation
     if (this.#lastTurn == null) {
-      return this.#sender.send(this.#current(generation), blocks[0]!, options)
+      return await this.#sender.send(this.#current(generation), blocks[0]!, options)
     }
     const copy = new Uint8Array(blocks[0]!)
     // The next append may start as soon as the writer has accepted this block. The promise of the acknowledgement is
@@ -278,13 +282,14 @@ export class Appender<W extends Appending, R> {
     run.calls++
     run.plainCalls += plainCalls
     try {
-      const writer = await run.begun
+      const writer = run.begun instanceof SharedWriter ? run.begun : await run.begun
+      run.hasSent = true
       return await writer.append(copy)
     } finally {
       run.calls--
       run.plainCalls -= plainCalls
       if (run.calls === 0) {
-        run.end()
+        this.#endRun(run)
       }
     }
   }
@@ -298,19 +303,35 @@ export class Appender<W extends Appending, R> {
 
   #beginRun (): SharedRun {
     const generation = this.#generation
-    const begun = Promise.withResolvers<SharedWriter>()
-    const ended = Promise.withResolvers<void>()
-    this.#takeTurn(undefined, async () => {
+    const begun = this.isIdle ? this.#currentShared(generation) : this.#takeTurn(undefined, async () => {
       await this.#writer?.flush().catch(() => {
         // The caller of each failed append has received its error.
       })
-      this.#checkNotGivenUp(generation)
-      this.#sharedWriter ??= new SharedWriter({ routes: this.#sender.routes, clock: this.#clock, tracer: this.#tracer })
-      begun.resolve(this.#sharedWriter)
-      await ended.promise
-    }).catch(begun.reject)
+      return this.#currentShared(generation)
+    })
+    // The calls of the run wait for `begun`, so the run ends after all earlier turns.
+    const { promise: turn, resolve: end } = Promise.withResolvers<void>()
+    this.#lastTurn = turn
 
-    return { turn: this.#lastTurn, begun: begun.promise, end: ended.resolve, calls: 0, plainCalls: 0 }
+    return { turn, begun, end, hasSent: false, calls: 0, plainCalls: 0 }
+  }
+
+  #endRun ({ turn, end, hasSent }: SharedRun): void {
+    if (hasSent) {
+      this.#answeredMs = this.#clock.nowMs()
+    }
+    if (this.#lastTurn === turn) {
+      this.#lastTurn = undefined
+    }
+    end()
+  }
+
+  /** @throws {ClosedError} as `#current` does */
+  #currentShared (generation: number): SharedWriter {
+    this.#checkNotGivenUp(generation)
+    this.#sharedWriter ??= new SharedWriter({ routes: this.#sender.routes, clock: this.#clock, tracer: this.#tracer })
+
+    return this.#sharedWriter
   }
 
   #endSharedWriter (): void {

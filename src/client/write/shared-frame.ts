@@ -28,6 +28,8 @@ export class SharedFrame {
   /** the keys of the frame's records, in hexadecimal digits */
   readonly #keys = new Set<string | undefined>()
   readonly #records: RecordTerms[] = []
+  /** the records that aren't in `#keys` and `#records` yet. Only a later call with a condition needs them there */
+  readonly #unlisted: Uint8Array[] = []
   #options: AppendCall['options'] | undefined
   #bytes = FRAME_HEADER_BYTES
   #ids = 0
@@ -41,9 +43,8 @@ export class SharedFrame {
   /** Adds a call, or returns false if the call has to wait for the next frame. The first call is always added. */
   add (call: AppendCall): boolean {
     const { blocks, hasRecords, hasId, keyConditions, ifNone, options } = call
-    const keys = hasRecords ? blocks.map(keyTextOf) : []
     if (
-      this.#options != null && (!isAlike(this.#options, options) || !this.#fits(call) || this.#concerns(call, keys))
+      this.#options != null && (!isAlike(this.#options, options) || !this.#fits(call) || this.#concerns(call))
     ) {
       return false
     }
@@ -56,9 +57,8 @@ export class SharedFrame {
       this.#ifNone.push({ index: first, selector, from: typeof from === 'number' ? from : from[this.#partition] ?? 0 })
       this.#terms += countTerms(selector)
     }
-    for (const [index, key] of keys.entries()) {
-      this.#keys.add(key)
-      this.#records.push(new RecordTerms(blocks[index]!))
+    if (hasRecords) {
+      this.#unlisted.push(...blocks)
     }
     this.blocks.push(...blocks)
     this.#options = options
@@ -97,8 +97,16 @@ export class SharedFrame {
    * Returns true if a call's condition concerns a record that is already in the frame. The master judges all conditions
    * by the state before the frame, so only this check keeps two commands for one entity from both succeeding.
    */
-  #concerns ({ keyConditions, ifNone }: AppendCall, keys: ReadonlyArray<string | undefined>): boolean {
-    return keyConditions.some(({ index }) => this.#keys.has(keys[index])) ||
+  #concerns ({ blocks, hasRecords, keyConditions, ifNone }: AppendCall): boolean {
+    if (!hasRecords || (keyConditions.length === 0 && ifNone == null)) {
+      return false
+    }
+    for (const record of this.#unlisted.splice(0)) {
+      this.#keys.add(keyTextOf(record))
+      this.#records.push(new RecordTerms(record))
+    }
+
+    return keyConditions.some(({ index }) => this.#keys.has(keyTextOf(blocks[index]!))) ||
       (ifNone != null && this.#records.some(record => matches(ifNone.selection.selector, record)))
   }
 }

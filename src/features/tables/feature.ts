@@ -69,7 +69,7 @@ export const tables: Feature = {
           }
           return {}
         },
-        appendIf: async (owner, request, caller) => await conditions.append(owner, request, caller)
+        appendIf: (owner, request, caller) => conditions.append(owner, request, caller)
       },
       // The core erases survivors, key indexes and their summaries together with their segments. That leaves the
       // indexes of archived segments, and the survivors that still have to be trimmed.

@@ -78,8 +78,8 @@ class WireAppendSession implements AppendSession {
     return this.#channel.isClosed
   }
 
-  async append (request: AppendRequest): Promise<AppendAck> {
-    return await new Promise<AppendAck>((resolve, reject) => {
+  append (request: AppendRequest): Promise<AppendAck> {
+    return new Promise<AppendAck>((resolve, reject) => {
       this.#sendInOrder(request, { resolve, reject, forAllBytes: request.ack === 'all' ? request.frame.length : 0 })
     })
   }

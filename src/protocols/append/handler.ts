@@ -6,6 +6,7 @@
 import { FRAME_BYTES_MAX } from '../../chain/index.js'
 import { BusyError, InvalidFrameError, ProtocolError } from '../../base/errors.js'
 import { ReceiveWindow, WINDOW_BYTES } from '../wire/window.js'
+import { AnswerOrder } from './answer-order.js'
 import {
   APPEND_PROTOCOL,
   APPEND_REQUEST_BYTES_MAX,
@@ -15,7 +16,7 @@ import {
 } from './codec.js'
 import { refuseAbove, withNeed } from '../../base/level.js'
 import { SlowTransfers } from '../../base/slow-transfers.js'
-import type { Pack, StreamId } from '../../chain/index.js'
+import type { Pack } from '../../chain/index.js'
 import type { Admission, Lane } from '../wire/admission.js'
 import type { Channel } from '../wire/channel.js'
 import type { Gate } from '../wire/gate.js'
@@ -82,8 +83,7 @@ class AppendServer {
   readonly #window = new ReceiveWindow()
   /** bytes being appended, by client; all sessions share this map */
   readonly #inFlight: Map<string, number>
-  /** the last ack of each stream, for which the next one waits */
-  readonly #last = new Map<StreamId, Promise<void>>()
+  readonly #answers = new AnswerOrder<AppendAnswer>(answer => this.#send(answer))
   /** bytes of frames being appended */
   #inFlightBytes = 0
   readonly #admission: Admission
@@ -143,7 +143,7 @@ class AppendServer {
   /** Resolves when the client has closed its half, and all its requests are answered. */
   async ended (): Promise<void> {
     await this.#channel.remoteEnd()
-    await Promise.all(this.#last.values())
+    await this.#answers.allSent()
   }
 
   receive (message: Uint8Array): void {
@@ -186,29 +186,16 @@ class AppendServer {
             : this.#appendPack(request, arrived.pack)
       )
     }
-    const answer: Promise<AppendAnswer> = appended.then(
-      ack => ({ id, ack, credit: this.#used(bytes, heldBytes) }),
+    const answer = this.#answers.expect(request.stream)
+    appended.then(
+      ack => answer({ id, ack, credit: this.#used(bytes, heldBytes) }),
       (failure: unknown) => {
         if (arrived.pack != null && failure instanceof InvalidFrameError) {
           this.#channel.refuse(failure) // as for a frame that can't be parsed
         }
-        return { id, failure, credit: this.#used(bytes, heldBytes) }
+        answer({ id, failure, credit: this.#used(bytes, heldBytes) })
       }
     )
-    const before = this.#last.get(request.stream)
-    const sent = Promise.all([answer, before]).then(([answer]) => {
-      this.#send(answer)
-    })
-    this.#last.set(request.stream, sent)
-    sent
-      .catch((err: unknown) => {
-        this.#channel.abort(err as Error)
-      })
-      .finally(() => {
-        if (this.#last.get(request.stream) === sent) {
-          this.#last.delete(request.stream)
-        }
-      })
   }
 
   /** Unpacks a pack and appends its frame, unless the request is refused without it. */
@@ -231,8 +218,12 @@ class AppendServer {
   }
 
   #send (answer: AppendAnswer): void {
-    if (!this.#channel.isClosed) {
-      this.#channel.send(encodeAppendAnswer(answer))
+    try {
+      if (!this.#channel.isClosed) {
+        this.#channel.send(encodeAppendAnswer(answer))
+      }
+    } catch (err) {
+      this.#channel.abort(err as Error)
     }
   }
 }

@@ -2,14 +2,14 @@
  * Runs work with a time limit. The caller's signal may end it earlier. Unlike `AbortSignal.timeout` and the libraries
  * for this, it measures the time with a `Clock`, so that runs can be simulated.
  */
-import { AnySignal, unlessAborted } from './abort.js'
+import { Cancellation, unlessAborted } from './abort.js'
 import type { Clock } from './clock.js'
 
 /**
  * A signal that aborts with another one, or after a time, by default with a `TimeoutError`. `release` stops its timer
  * and listeners.
  */
-export class TimeLimit extends AnySignal {
+export class TimeLimit extends Cancellation {
   readonly #disarm: () => void
 
   constructor (
@@ -19,7 +19,7 @@ export class TimeLimit extends AnySignal {
     makeError: () => Error = () => new DOMException(`${ms} ms are over`, 'TimeoutError')
   ) {
     super(of)
-    this.#disarm = this.signal.aborted ? () => {} : clock.after(ms, () => {
+    this.#disarm = this.aborted ? () => {} : clock.after(ms, () => {
       this.abort(makeError())
     })
   }
@@ -68,7 +68,7 @@ export async function withDeadline<T> (
   signal?.throwIfAborted()
   const limit = new TimeLimit(clock, ms, signal, late)
   try {
-    return await unlessAborted(work(limit.signal), limit.signal)
+    return await unlessAborted(work(limit.signal), limit)
   } finally {
     limit.release()
   }

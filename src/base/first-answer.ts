@@ -1,4 +1,4 @@
-import { AnySignal, unlessAborted } from './abort.js'
+import { Cancellation, unlessAborted } from './abort.js'
 import { DeadlineError } from './errors.js'
 import type { Clock } from './clock.js'
 
@@ -23,7 +23,7 @@ export async function firstAnswer<P, T> (
   ask: (peer: P, signal: AbortSignal) => Promise<T | undefined>
 ): Promise<T | undefined> {
   const found = Promise.withResolvers<T | undefined>()
-  const asking = new AnySignal(signal)
+  const asking = new Cancellation(signal)
   const asked: Array<Promise<T | undefined>> = []
 
   try {

@@ -1,4 +1,4 @@
-import { AnySignal } from '../base/abort.js'
+import { Cancellation } from '../base/abort.js'
 import { TimeLimit } from '../base/deadline.js'
 import { ClosedError } from '../base/errors.js'
 import { abortSignal, milliseconds, Options } from '../base/options.js'
@@ -30,10 +30,10 @@ const CLOSE_OPTIONS = new Options(
  *
  * @throws {InvalidArgumentError} naming the invalid option
  */
-export function closeLimit (clock: Clock, options: CloseOptions | undefined, defaultMs?: number): AnySignal {
+export function closeLimit (clock: Clock, options: CloseOptions | undefined, defaultMs?: number): Cancellation {
   const { timeoutMs = defaultMs, signal } = CLOSE_OPTIONS.of(options)
   if (timeoutMs == null) {
-    return new AnySignal(signal)
+    return new Cancellation(signal)
   }
 
   return new TimeLimit(

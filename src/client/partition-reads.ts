@@ -242,7 +242,7 @@ export class PartitionReads {
   }
 
   decided (from: Height, until: Height | undefined, signal: AbortSignal, last?: ReadBatch): AsyncIterable<ReadBatch> {
-    return this.#context.calls.iterate(signal, signal => this.#readsWith().decided(from, until, signal, last))
+    return this.#context.calls.iterate(signal, ({ signal }) => this.#readsWith().decided(from, until, signal, last))
   }
 
   get authors (): PartitionAuthors {
@@ -273,13 +273,13 @@ export class PartitionReads {
     read: (plan: FramesPlan, signal: AbortSignal) => AsyncGenerator<B, void, undefined>
   ): AsyncGenerator<B, void, undefined> {
     if (!hasAuthors(plan)) {
-      return this.#context.calls.iterate(plan.signal, signal => read(plan, signal))
+      return this.#context.calls.iterate(plan.signal, ({ signal }) => read(plan, signal))
     }
     const check = this.authors.checkFor(plan)
 
     return this.#context.calls.iterate(
       plan.signal,
-      signal => check.batches(read({ ...plan, limit: 0 }, signal), plan, signal)
+      ({ signal }) => check.batches(read({ ...plan, limit: 0 }, signal), plan, signal)
     )
   }
 

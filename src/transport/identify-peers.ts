@@ -1,5 +1,5 @@
 import { multiaddr } from '@multiformats/multiaddr'
-import { AnySignal } from '../base/abort.js'
+import { Cancellation } from '../base/abort.js'
 import { retry } from '../base/retry.js'
 import { withDeadline } from '../base/deadline.js'
 import { ClosedError, ClusterUnavailableError } from '../base/errors.js'
@@ -57,7 +57,7 @@ export async function identifyPeers (
     )
 
   return await withDeadline(clock, deadlineMs, { signal, late }, async signal => {
-    const asking = new AnySignal(signal)
+    const asking = new Cancellation(signal)
     try {
       const identified = addresses.map(async address => {
         await identify(address, asking.signal)

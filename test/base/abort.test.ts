@@ -1,6 +1,6 @@
 import { getEventListeners } from 'node:events'
 import { expect } from 'chai'
-import { AnySignal, onAbort, unlessAborted } from '../../src/base/abort.js'
+import { Cancellation, onAbort, unlessAborted } from '../../src/base/abort.js'
 import { keptBy } from '../kept-by.js'
 
 describe('waiting for a signal to abort', () => {
@@ -72,21 +72,44 @@ describe('waiting for a signal to abort', () => {
 
   it('combines signals into one that aborts with the first of them, for its reason, and leaves no listeners', () => {
     const other = new AbortController()
-    const joined = new AnySignal(owner.signal, undefined, other.signal)
+    const joined = new Cancellation(owner.signal, undefined, other.signal)
     const reason = new Error('enough')
     other.abort(reason)
 
     expect(joined.signal.reason).to.equal(reason)
     expect(listeners()).to.equal(0)
-    expect(new AnySignal(owner.signal, other.signal).signal.reason).to.equal(reason)
+    expect(new Cancellation(owner.signal, other.signal).signal.reason).to.equal(reason)
     expect(listeners()).to.equal(0)
   })
 
   it('no longer follows the signals once it is released', () => {
-    const joined = new AnySignal(owner.signal)
+    const joined = new Cancellation(owner.signal)
     joined.release()
     owner.abort()
     expect(joined.signal.aborted).to.equal(false)
+  })
+
+  it('lets a cancellation follow another one without a signal, and aborts a signal that is only created later', () => {
+    const outer = new Cancellation(owner.signal)
+    const inner = new Cancellation(outer)
+    const early = inner.signal
+    onAbort(inner, () => called.push(`early ${early.aborted}`))
+    onAbort(inner, () => called.push('cancelled'))()
+    owner.abort('enough')
+    inner.abort(new Error('too late'))
+
+    expect(called).to.deep.equal(['early true'])
+    expect([inner.reason, early.reason, outer.signal.reason]).to.deep.equal(['enough', 'enough', 'enough'])
+    expect(outer.signal).to.be.instanceOf(AbortSignal)
+    expect(() => inner.throwIfAborted()).to.throw('enough')
+  })
+
+  it('lets a promise win that has settled before the signal aborts', async () => {
+    const waiting = unlessAborted(Promise.resolve('first'), owner.signal)
+    owner.abort()
+
+    expect(await waiting).to.equal('first')
+    expect(await unlessAborted(Promise.resolve('second'), owner.signal)).to.equal('second')
   })
 
   it('settles like the promise, or with the reason if the signal aborts first, and leaves no listeners', async () => {

@@ -28,6 +28,8 @@ import { RECOVER } from '../../src/protocols/recover/calls.js'
 import { ADMIN } from '../../src/protocols/admin/calls.js'
 import { TAIL_EVERY_MS } from '../../src/protocols/read/service.js'
 import { LISTED_MAX } from '../../src/chain/pb/options.pb.js'
+import { abortSignalOf } from '../../src/base/abort.js'
+import type { Signal } from '../../src/base/abort.js'
 import type { CatalogCommand, CertifiedSeal, Frame, Height, Receipt, Shard, StreamId } from '../../src/chain/index.js'
 import type { NodeConnector } from '../../src/client/ports.js'
 import type {
@@ -596,11 +598,11 @@ export class FakeConnector implements NodeConnector {
     return node.read(request, signal)
   }
 
-  async lookup (peer: PeerAddresses, request: LookupRequest, signal: AbortSignal): Promise<LookupAnswer> {
+  async lookup (peer: PeerAddresses, request: LookupRequest, signal: Signal): Promise<LookupAnswer> {
     return (await this.#reach(peer, signal)).lookup(request)
   }
 
-  async confirmName (peer: PeerAddresses, { name }: NamedStream, signal: AbortSignal): Promise<StreamId[]> {
+  async confirmName (peer: PeerAddresses, { name }: NamedStream, signal: Signal): Promise<StreamId[]> {
     await this.#reach(peer, signal)
     const log = [...this.cluster.logs.values()].find(({ settings }) => settings.name === name)
     if (log == null) {
@@ -616,7 +618,7 @@ export class FakeConnector implements NodeConnector {
   async createStream (
     peer: PeerAddresses,
     request: CreateStreamRequest,
-    signal: AbortSignal
+    signal: Signal
   ): Promise<{ stream: StreamId, genesisBytes: Uint8Array }> {
     await this.#reach(peer, signal)
     this.nonces.push(request.nonce)
@@ -631,7 +633,7 @@ export class FakeConnector implements NodeConnector {
   async listStreams (
     peer: PeerAddresses,
     { after }: ListPage,
-    signal: AbortSignal
+    signal: Signal
   ): ReturnType<NodeConnector['listStreams']> {
     await this.#reach(peer, signal)
     const all = [...this.cluster.logs.values()].map(({ stream, settings: { name, replication, segmentBytes } }) => ({
@@ -648,7 +650,7 @@ export class FakeConnector implements NodeConnector {
   async listRemoved (
     peer: PeerAddresses,
     _page: ListPage,
-    signal: AbortSignal
+    signal: Signal
   ): ReturnType<NodeConnector['listRemoved']> {
     await this.#reach(peer, signal)
     return []
@@ -657,7 +659,7 @@ export class FakeConnector implements NodeConnector {
   async lockStream (
     peer: PeerAddresses,
     { stream }: { readonly stream: StreamId },
-    signal: AbortSignal
+    signal: Signal
   ): Promise<void> {
     const node = await this.#reach(peer, signal)
     if (!node.isMaster) {
@@ -675,7 +677,7 @@ export class FakeConnector implements NodeConnector {
   async changeStream (
     peer: PeerAddresses,
     { stream, change, dryRun }: ChangeStreamRequest,
-    signal: AbortSignal
+    signal: Signal
   ): Promise<Uint8Array> {
     const node = await this.#reach(peer, signal)
     if (!node.isMaster) {
@@ -691,7 +693,7 @@ export class FakeConnector implements NodeConnector {
   async trimStream (
     peer: PeerAddresses,
     { stream, before, dryRun }: TrimStreamRequest,
-    signal: AbortSignal
+    signal: Signal
   ): Promise<Uint8Array> {
     const node = await this.#reach(peer, signal)
     const log = this.cluster.log(stream)
@@ -707,7 +709,7 @@ export class FakeConnector implements NodeConnector {
   async seals (
     peer: PeerAddresses,
     { stream, from, limit }: SealsRequest,
-    signal: AbortSignal
+    signal: Signal
   ): Promise<CertifiedSeal[]> {
     await this.#reach(peer, signal)
     return this.cluster.log(stream).segments.filter(({ sealed }) => sealed).slice(from, from + limit)
@@ -717,7 +719,7 @@ export class FakeConnector implements NodeConnector {
   async certify (
     peer: PeerAddresses,
     { stream, segment: id, height }: CertifyRequest,
-    signal: AbortSignal
+    signal: Signal
   ): Promise<CertifiedHeight> {
     await this.#reach(peer, signal)
     const log = this.cluster.log(stream)
@@ -738,7 +740,7 @@ export class FakeConnector implements NodeConnector {
   }
 
   // groups need a coordinator: they are tried with real nodes
-  async createGroup (peer: PeerAddresses, _: unknown, signal: AbortSignal): Promise<never> {
+  async createGroup (peer: PeerAddresses, _: unknown, signal: Signal): Promise<never> {
     this.groupsAsked++
     await this.#reach(peer, signal)
     return await noGroups()
@@ -771,7 +773,7 @@ export class FakeConnector implements NodeConnector {
   readonly metrics = unobserved
   readonly lags = unobserved
 
-  async status (peer: PeerAddresses, signal: AbortSignal): Promise<NodeStatus> {
+  async status (peer: PeerAddresses, signal: Signal): Promise<NodeStatus> {
     const { peerId, addresses, forks } = await this.#reach(peer, signal)
     const nodes = this.cluster.nodes.map(({ peerId, addresses, isDown }) => ({ peerId, addresses, connected: !isDown }))
     return {
@@ -790,7 +792,7 @@ export class FakeConnector implements NodeConnector {
     }
   }
 
-  async scrub (peer: PeerAddresses, request: ScrubRequest, signal: AbortSignal): Promise<ScrubProgress> {
+  async scrub (peer: PeerAddresses, request: ScrubRequest, signal: Signal): Promise<ScrubProgress> {
     const { peerId } = await this.#reach(peer, signal)
     this.scrubs.push({ peerId, ...request })
     const running = request.start && request.segment == null
@@ -804,7 +806,7 @@ export class FakeConnector implements NodeConnector {
     }
   }
 
-  async command (peer: PeerAddresses, command: Uint8Array, signal: AbortSignal): Promise<number> {
+  async command (peer: PeerAddresses, command: Uint8Array, signal: Signal): Promise<number> {
     if (!(await this.#reach(peer, signal)).dropsChanges) {
       this.commands.push(await readCommand(command, this.cluster.id, verifySignature))
       this.#heights.set(toHex(command), this.commands.length)
@@ -812,22 +814,22 @@ export class FakeConnector implements NodeConnector {
     return this.commands.length
   }
 
-  async confirmCommand (peer: PeerAddresses, { command }: ConfirmCommandRequest, signal: AbortSignal): Promise<number> {
+  async confirmCommand (peer: PeerAddresses, { command }: ConfirmCommandRequest, signal: Signal): Promise<number> {
     await this.#reach(peer, signal)
     return this.#heights.get(toHex(command)) ?? await Promise.reject(new BusyError("The catalog doesn't have it"))
   }
 
-  async checkCommand (peer: PeerAddresses, _command: Uint8Array, signal: AbortSignal): Promise<number> {
+  async checkCommand (peer: PeerAddresses, _command: Uint8Array, signal: Signal): Promise<number> {
     await this.#reach(peer, signal)
     return this.commands.length
   }
 
-  async askHeld (peer: PeerAddresses, _asked: AskHeld, signal: AbortSignal): Promise<HeldSegment[]> {
+  async askHeld (peer: PeerAddresses, _asked: AskHeld, signal: Signal): Promise<HeldSegment[]> {
     await this.#reach(peer, signal)
     return []
   }
 
-  async askObstacles (peer: PeerAddresses, _asked: unknown, signal: AbortSignal): Promise<StopObstacle[]> {
+  async askObstacles (peer: PeerAddresses, _asked: unknown, signal: Signal): Promise<StopObstacle[]> {
     await this.#reach(peer, signal)
     return []
   }
@@ -835,7 +837,7 @@ export class FakeConnector implements NodeConnector {
   async listErasures (
     peer: PeerAddresses,
     { after = 0, due }: ListErasuresRequest,
-    signal: AbortSignal
+    signal: Signal
   ): Promise<Erasure[]> {
     await this.#reach(peer, signal)
     const known = this.cluster.erasures.filter(({ nodes }) => nodes == null || nodes.includes(peer.peerId))
@@ -893,7 +895,7 @@ export class FakeConnector implements NodeConnector {
     return [RECOVERY_KEY]
   }
 
-  async introduce (peer: PeerAddresses, nodes: readonly PeerAddresses[], signal: AbortSignal): Promise<number> {
+  async introduce (peer: PeerAddresses, nodes: readonly PeerAddresses[], signal: Signal): Promise<number> {
     await this.#reach(peer, signal)
     return nodes.length
   }
@@ -902,17 +904,17 @@ export class FakeConnector implements NodeConnector {
     return undefined
   }
 
-  async present (peer: PeerAddresses, _credential: Uint8Array, signal: AbortSignal): Promise<number> {
+  async present (peer: PeerAddresses, _credential: Uint8Array, signal: Signal): Promise<number> {
     const { peerId } = await this.#reach(peer, signal)
     throw new NotAllowedError(this.peerId, 'pass on rights in', peerId)
   }
 
-  async attest (peer: PeerAddresses, _asked: AttestRequest, signal: AbortSignal): Promise<Uint8Array> {
+  async attest (peer: PeerAddresses, _asked: AttestRequest, signal: Signal): Promise<Uint8Array> {
     const { peerId } = await this.#reach(peer, signal)
     throw new NotAllowedError(this.peerId, 'look after', peerId)
   }
 
-  async askAccess (peer: PeerAddresses, { pattern = '*' }: AskAccess, signal: AbortSignal): Promise<AccessEntry[]> {
+  async askAccess (peer: PeerAddresses, { pattern = '*' }: AskAccess, signal: Signal): Promise<AccessEntry[]> {
     await this.#reach(peer, signal)
     return [{ subject: this.peerId, right: 'read', pattern, by: peer.peerId, height: 3 }]
   }
@@ -921,12 +923,12 @@ export class FakeConnector implements NodeConnector {
     this.isClosed = true
   }
 
-  async #reach (peer: PeerAddresses, signal: AbortSignal): Promise<FakeNode> {
+  async #reach (peer: PeerAddresses, signal: Signal): Promise<FakeNode> {
     const node = this.cluster.nodes.find(({ peerId }) => peerId === peer.peerId)
     if (node == null) {
       throw new Error(`unknown peer ${peer.peerId}`)
     }
-    await node.answer(signal)
+    await node.answer(abortSignalOf(signal))
     return node
   }
 }

@@ -95,7 +95,7 @@ describe('native calls with the users and ACLs of the comparison with Kafka', ()
     const allowed = []
     for (const [name, { table, right }] of calls) {
       const isAllowed = table == null
-        ? await guard(peer, { right, stream: STREAM }).then(() => true, () => false)
+        ? await Promise.resolve(guard(peer, { right, stream: STREAM })).then(() => true, () => false)
         : await passes(table, name, BY_ID.includes(name) ? STREAM : request, peer, guard)
       if (isAllowed) {
         allowed.push(name)

@@ -1,5 +1,5 @@
 /** Copies a sealed segment from another node: requests it, verifies its beginning, and limits the rate. */
-import { AnySignal } from '../../base/abort.js'
+import { Cancellation } from '../../base/abort.js'
 import { withDeadline } from '../../base/deadline.js'
 import { BrokenChainError, DeadlineError, InvalidDescriptorError } from '../../base/errors.js'
 import { bytesEqual, unpackedBytesOf } from '../../chain/index.js'
@@ -36,7 +36,7 @@ export async function* copyOf (
   from: Height,
   { peers, clock, signal }: CopySource
 ): AsyncGenerator<CopyEvent, void, undefined> {
-  const limit = new AnySignal(signal)
+  const limit = new Cancellation(signal)
   const events = peers.copy(peer, segment, from, limit.signal)[Symbol.asyncIterator]()
   const late = (): Error => new DeadlineError(`${peer} sent nothing of segment ${segment} for ${COPY_SILENCE_MS} ms`)
   let leftMs = COPY_TIMEOUT_MS

@@ -1,5 +1,5 @@
 import { createInterface } from 'node:readline/promises'
-import { AnySignal } from '../../base/abort.js'
+import { Cancellation } from '../../base/abort.js'
 import type { Terminal } from './terminal.js'
 
 /**
@@ -10,7 +10,7 @@ export async function isConfirmed (question: string, { stdin, stderr, interrupt 
   if (!('isTTY' in stdin) || stdin.isTTY !== true || stderr.isTTY !== true) {
     return true
   }
-  const asking = new AnySignal(interrupt)
+  const asking = new Cancellation(interrupt)
   const lines = createInterface({ input: stdin, output: stderr })
   try {
     // at the end of the input it would wait forever

@@ -1,11 +1,12 @@
 import { ANY_HORIZON } from '../read/stream-reads.js'
 import { hasTimes, withoutTimes } from '../../chain/records/selector.js'
 import { AuthorCheck } from './author-check.js'
+import type { Signal } from '../../base/abort.js'
 import type { Clock } from '../../base/clock.js'
 import type { Height, Settings, StreamId } from '../../chain/index.js'
 import type { StreamRecord } from '../read/stream-record.js'
 import type { Selector } from '../../chain/records/selector.js'
-import type { SelectedBatch, SelectedRange } from '../read/key-read.js'
+import type { SelectedBatch, SelectedRange } from '../read/indexed-read.js'
 import type { PollPlan, StreamReads } from '../read/stream-reads.js'
 import type { ReadBatch } from '../read/survivor-batch.js'
 import type { Trust } from '../validators.js'
@@ -18,7 +19,7 @@ export interface AuthoredPartition {
   readonly id: StreamId
   readonly settings: Settings
   readonly context: EraserContext
-  select(selector: Selector, range: SelectedRange, signal: AbortSignal): AsyncIterable<SelectedBatch>
+  select(selector: Selector, range: SelectedRange, signal: Signal): AsyncIterable<SelectedBatch>
 }
 
 /** The options of a read that names its authors. */

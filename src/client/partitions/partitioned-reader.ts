@@ -9,7 +9,7 @@
  * segments with lower counts. So all records that were routed by the old count come before any record that was routed
  * by the new count.
  */
-import { AnySignal } from '../../base/abort.js'
+import { Cancellation } from '../../base/abort.js'
 import { ClosedError, PartitionsChangedError } from '../../base/errors.js'
 import { Options } from '../../base/options.js'
 import { WINDOW_BYTES } from '../../protocols/wire/window.js'
@@ -116,7 +116,7 @@ export class StreamReader<V = unknown> {
     return this.#withPosition(
       this.#partitions.context.calls.iterate(
         this.#options.signal,
-        signal => this.#merge(signal, batch => this.#typed(batch))
+        ({ signal }) => this.#merge(signal, batch => this.#typed(batch))
       )
     )
   }
@@ -130,7 +130,7 @@ export class StreamReader<V = unknown> {
 
     return this.#withPosition(
       new BlockGenerator(
-        this.#partitions.context.calls.iterate(this.#options.signal, signal => this.#merge(signal, take))
+        this.#partitions.context.calls.iterate(this.#options.signal, ({ signal }) => this.#merge(signal, take))
       )
     )
   }
@@ -235,7 +235,7 @@ export class StreamReader<V = unknown> {
   }
 
   async *#merge<T> (outer: AbortSignal, take: (batch: ReadBatch) => T): AsyncGenerator<T, void, undefined> {
-    const reading = new AnySignal(outer)
+    const reading = new Cancellation(outer)
     const { signal } = reading
     try {
       const { from, until } = this.#options

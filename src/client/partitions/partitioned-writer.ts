@@ -11,7 +11,7 @@
  * A rejected record may then reach a partition that has already seen higher sequence numbers, and would take the record
  * for a repeat. To prevent that, each count uses a producer name of its own.
  */
-import { AnySignal, onAbort, unlessAborted } from '../../base/abort.js'
+import { Cancellation, onAbort, unlessAborted } from '../../base/abort.js'
 import {
   AckTimeoutError,
   BusyError,
@@ -117,7 +117,7 @@ export class StreamWriter<Data = RecordInput> {
    */
   readonly #first: number
   /** aborts with the error that ends the writer */
-  readonly #ending: AnySignal
+  readonly #ending: Cancellation
   #sequence: Sequence
   /**
    * the lanes for the current number of partitions; undefined while records are held back because that number changes
@@ -165,7 +165,7 @@ export class StreamWriter<Data = RecordInput> {
     this.#hasKeys = settings.content === 'records'
     this.#recordBytesMax = recordBytesMaxOf(settings)
     this.#first = partitionOfKey(fromText(this.name), PARTITIONS_MAX)
-    this.#ending = new AnySignal()
+    this.#ending = new Cancellation()
     this.#sequence = lastSequence
     if (partitions.isSealed(count) && (name == null || partitions.counts.length === 1) && !this.#skipsWritten) {
       this.#routes = { count, lanes: [] }

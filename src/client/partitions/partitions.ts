@@ -12,7 +12,7 @@ import { decodeGenesis, decodeSeal, parseFrame, partitionCountOf } from '../../c
 import { isRetryableForKnownStream } from '../routing/attempts.js'
 import { formatHeights, isHeights, needsPartition } from './position.js'
 import { shown } from '../../base/options.js'
-import { AnySignal } from '../../base/abort.js'
+import { Cancellation } from '../../base/abort.js'
 import { untypedDataOf } from '../write/typed-values.js'
 import { withTraceHeaders } from '../write/trace-headers.js'
 import type { Height, StreamId } from '../../chain/index.js'
@@ -340,7 +340,7 @@ export class Partitions {
     await this.current(signal, async () => {})
     // This doesn't use `calls.run`, which would abort the work as soon as the client begins to close. Each partition
     // makes calls of its own, and the client waits for those that write.
-    const joined = new AnySignal(signal)
+    const joined = new Cancellation(signal)
     try {
       return await this.each(async (stream, partition) => await work(stream, joined.signal, partition))
     } finally {

@@ -37,7 +37,7 @@ export class BlockGenerator<T> implements AsyncGenerator<T, void, undefined> {
       this.#blocks = undefined
     }
 
-    return this.#inTurn(async () => await this.#advance())
+    return this.#inTurn(() => this.#advance())
   }
 
   async return (): Promise<IteratorResult<T, void>> {
@@ -67,23 +67,17 @@ export class BlockGenerator<T> implements AsyncGenerator<T, void, undefined> {
       }
       this.#blocks = undefined
 
-      const batch = await this.#nextBatch()
-      this.#done = batch == null
-      this.#blocks = batch?.records()
+      try {
+        const batch = await this.#batches.next()
+        this.#done = batch.done === true
+        this.#blocks = batch.done === true ? undefined : batch.value.records()
+      } catch (err) {
+        this.#done = true // If the source throws, this generator ends too.
+        throw err
+      }
     }
 
     return { done: true, value: undefined }
-  }
-
-  /** Returns the next batch. If the source throws, this generator ends too. */
-  async #nextBatch (): Promise<Batch<T> | undefined> {
-    try {
-      const next = await this.#batches.next()
-      return next.done === true ? undefined : next.value
-    } catch (err) {
-      this.#done = true
-      throw err
-    }
   }
 
   /**

@@ -5,7 +5,7 @@
  * Here, a follower is a reader with the option `follow`, not a shard. A follower that can't keep up continues with its
  * own read and rejoins later, so no follower slows down others.
  */
-import { AnySignal, onAbort } from '../../base/abort.js'
+import { Cancellation, onAbort } from '../../base/abort.js'
 import { BlockKind, bytesEqual } from '../../chain/index.js'
 import { Reader } from './reader.js'
 import type { VerifiedBatch } from './stream-record.js'
@@ -113,10 +113,10 @@ function behind (last: VerifiedBatch, signal: AbortSignal): FollowPlan {
 /** A read that begins as one follower's own, and can later become the shared read of several followers. */
 class Read {
   readonly batches: AsyncGenerator<VerifiedBatch, void, undefined>
-  readonly #ending: AnySignal
+  readonly #ending: Cancellation
 
   constructor (context: ReaderContext, plan: ReadPlan) {
-    this.#ending = new AnySignal(plan.signal)
+    this.#ending = new Cancellation(plan.signal)
     this.batches = new Reader(context, { ...plan, signal: this.#ending.signal }).batches()
   }
 

@@ -1,4 +1,4 @@
-import { AnySignal } from '../../base/abort.js'
+import { Cancellation } from '../../base/abort.js'
 import { DeadlineError } from '../../base/errors.js'
 import { TransferAwareClock } from '../../base/slow-transfers.js'
 import type { PeerAddresses } from '../../protocols/directory/service.js'
@@ -27,7 +27,7 @@ export async function* readNode (
   request: ReadRequest,
   { signal, limitMs }: NodeReadOptions
 ): AsyncGenerator<ReadEvent, void, undefined> {
-  const abort = new AnySignal(signal)
+  const abort = new Cancellation(signal)
   let wasAtTail = false
   let late: Error | undefined
   const arm = (): () => void => {

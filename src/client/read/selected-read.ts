@@ -1,5 +1,5 @@
 /** Implements `stream` with the option `key` or `where`, over all partitions that can have such records. */
-import { AnySignal } from '../../base/abort.js'
+import { abortSignalOf, Cancellation } from '../../base/abort.js'
 import { ClosedError, InvalidArgumentError } from '../../base/errors.js'
 import { inParallel } from '../../base/in-parallel.js'
 import { Options } from '../../base/options.js'
@@ -10,6 +10,7 @@ import { formatHeights, isHeights, needsPartition, position } from '../partition
 import { partitionsOfKeys, selectionOf, selectionOfKey } from '../selection.js'
 import { BlockGenerator } from './block-generator.js'
 import { checkedRange, checkStart, READ_TABLE, SELECT_TABLE, TO_THE_END } from './read-options.js'
+import type { Signal } from '../../base/abort.js'
 import type { Height } from '../../chain/index.js'
 import type { Selector } from '../../chain/records/selector.js'
 import type { AuthoredPartition, PartitionAuthors } from '../authors/partition-authors.js'
@@ -17,7 +18,7 @@ import type { Calls } from '../calls.js'
 import type { ExactPosition, Heights, PagedRead, Place } from '../partitions/position.js'
 import type { Schema } from '../schema.js'
 import type { StreamRecord } from './stream-record.js'
-import type { KeyedSource, SelectedBatch, SelectedRange } from './key-read.js'
+import type { KeyedSource, SelectedBatch, SelectedRange } from './indexed-read.js'
 import type { StreamOptions } from './read-options.js'
 
 /** the most partitions that are searched concurrently, unless the read follows the stream */
@@ -160,7 +161,7 @@ class SelectedReader<V> {
   async *#read (
     partition: SelectablePartition,
     bounds: Bounds,
-    signal: AbortSignal
+    signal: Signal
   ): AsyncGenerator<SelectedItems<V>, void, undefined> {
     const { after, follow, trust, authors, onRejected } = this.#options
     const selector = this.#selector
@@ -170,7 +171,7 @@ class SelectedReader<V> {
     const limit = authors == null ? this.#options.limit : 0
     let batches = partition.select(selector, { ...range, after, follow, limit }, signal)
     if (authors != null) {
-      batches = partition.authors.ofSelected(batches, { authors, onRejected, trust, selector }, signal)
+      batches = partition.authors.ofSelected(batches, { authors, onRejected, trust, selector }, abortSignalOf(signal))
     }
     for await (const batch of batches) {
       this.#horizons[number] ??= batch.horizon
@@ -210,8 +211,8 @@ class SelectedReader<V> {
   }
 
   /** Yields the batches of all partitions as they arrive. */
-  async *#merge (outer: AbortSignal): AsyncGenerator<SelectedItems<V>, void, undefined> {
-    const reading = new AnySignal(outer)
+  async *#merge (outer: Signal): AsyncGenerator<SelectedItems<V>, void, undefined> {
+    const reading = new Cancellation(outer)
     try {
       const { from, until, last, follow } = this.#options
       const page = last == null ? undefined : await this.#findLast(last, reading.signal)
@@ -222,7 +223,7 @@ class SelectedReader<V> {
         until: page == null || follow ? until : page.ends,
         last: undefined
       }
-      const reads = this.#partitions.map(one => this.#read(one, bounds, reading.signal))
+      const reads = this.#partitions.map(one => this.#read(one, bounds, reading))
       for await (const batch of interleaved(reads, follow ? Infinity : SEARCHED_PARTITIONS_MAX)) {
         yield batch
         if (this.#left === 0) {

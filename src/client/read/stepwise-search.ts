@@ -4,6 +4,7 @@
  */
 import { SearchTooLongError } from '../../base/errors.js'
 import { KeyFinder } from './key-finder.js'
+import type { Signal } from '../../base/abort.js'
 import type { Height } from '../../chain/index.js'
 import type { KeyPage, KeyQuery } from './key-finder.js'
 import type { ReaderContext } from './read-plan.js'
@@ -27,7 +28,7 @@ export class StepwiseSearch {
   }
 
   /** Like `KeyFinder.find`. The page ends with the first step that finds a record. */
-  async find (query: KeyQuery & { readonly to: Height }, signal: AbortSignal): Promise<KeyPage> {
+  async find (query: KeyQuery & { readonly to: Height }, signal: Signal): Promise<KeyPage> {
     const { newestFirst } = query
     for (let { from, to } = query;;) {
       const heights = Math.min(this.#heights, to - from)
@@ -49,7 +50,7 @@ export class StepwiseSearch {
   }
 
   /** Returns undefined if the step has to be repeated with fewer heights. */
-  async #step (query: KeyQuery, heights: number, signal: AbortSignal): Promise<KeyPage | undefined> {
+  async #step (query: KeyQuery, heights: number, signal: Signal): Promise<KeyPage | undefined> {
     const { clock } = this.#context.options
     const beganMs = clock.nowMs()
     try {

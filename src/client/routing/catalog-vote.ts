@@ -1,4 +1,4 @@
-import { AnySignal } from '../../base/abort.js'
+import { Cancellation } from '../../base/abort.js'
 import { ClosedError } from '../../base/errors.js'
 import { streamIdOf } from '../../chain/index.js'
 import type { DescribedSegment, Shard, StreamId } from '../../chain/index.js'
@@ -25,7 +25,7 @@ export async function voteInCatalog<T> (
 ): Promise<CatalogVote<T>> {
   const { metadata, proven, votes } = context
   const among = async ({ descriptor: { shards } }: DescribedSegment): Promise<CatalogVote<T>> => {
-    const asking = new AnySignal(signal)
+    const asking = new Cancellation(signal)
     try {
       return { shards, ...await votes.take({ shards, given, ask: async id => await ask(id, asking.signal), signal }) }
     } finally {

@@ -1,5 +1,5 @@
 /** Follows the state of the cluster: every node reports what changes on it. */
-import { AnySignal } from '../../base/abort.js'
+import { Cancellation } from '../../base/abort.js'
 import { NotAllowedError } from '../../base/errors.js'
 import { HISTORY_EVERY_MS, METRICS_EVERY_MS } from '../../protocols/observe/intervals.js'
 import { CopyCounts } from './copy-counts.js'
@@ -107,7 +107,7 @@ export class ClusterWatch {
    */
   async run (stop: AbortSignal): Promise<void> {
     const { client, clock } = this.#options
-    const ended = new AnySignal(stop)
+    const ended = new Cancellation(stop)
     const { signal } = ended
     const watched = new Set<string>()
     this.#hasChanged = true

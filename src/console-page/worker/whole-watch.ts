@@ -1,5 +1,5 @@
 /** Reads a stream with all its partitions for the page, and merges the partitions' views into one. */
-import { AnySignal } from '../../base/abort.js'
+import { Cancellation } from '../../base/abort.js'
 import { systemClock } from '../../base/clock.js'
 import { ownNameOf } from '../../chain/index.js'
 import { openWhole } from './confirmed-or-linked.js'
@@ -17,7 +17,7 @@ const PARTITIONS_READ_MAX = 64
 
 /** Watches a stream, or one of its partitions, until the signal aborts. @throws as `StreamWatch.run` does */
 export async function watchWhole (options: WatchOptions, outer: AbortSignal): Promise<void> {
-  const watching = new AnySignal(outer)
+  const watching = new Cancellation(outer)
   const { signal } = watching
   const { client, name, search, onView } = options
   const whole = await openWhole(client, name, signal)

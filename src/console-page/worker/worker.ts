@@ -1,5 +1,5 @@
 /** The console's client: runs in a web worker, so that verifying blocks never delays the page. */
-import { AnySignal } from '../../base/abort.js'
+import { Cancellation } from '../../base/abort.js'
 import { CatenaryError, HistoryMismatchError, NotAllowedError } from '../../base/errors.js'
 import { systemClock } from '../../base/clock.js'
 import { decodeRecord, encodeProof, verifyProofFiles, ownNameOf, wholeNameOf } from '../../chain/index.js'
@@ -106,7 +106,7 @@ async function repeat (
   work: (session: Session, signal: AbortSignal) => Promise<void>
 ): Promise<void> {
   while (!signal.aborted) {
-    const attempt = new AnySignal(signal)
+    const attempt = new Cancellation(signal)
     try {
       await work(await connected, attempt.signal)
       return

@@ -1,6 +1,6 @@
 /** Adds a run to a backup from the files of stopped nodes, for a cluster whose catalog has lost its majority. */
 import { resolve } from 'node:path'
-import { AnySignal } from '../../base/abort.js'
+import { Cancellation } from '../../base/abort.js'
 import { systemClock } from '../../base/clock.js'
 import {
   ArchiveUnavailableError,
@@ -106,7 +106,7 @@ export async function backupFromData (
     }
     const folder = await BackupFolder.claim(directory, cluster!, trustKeys)
     const lock = await lockFolder(folder.store)
-    const stop = new AnySignal(signal, lock.lost)
+    const stop = new Cancellation(signal, lock.lost)
     try {
       return await addRun(folder.under(lock), nodes, stop.signal, lock)
     } finally {

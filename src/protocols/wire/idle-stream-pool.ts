@@ -16,11 +16,14 @@ interface Resting {
   readonly sinceMs: number
 }
 
+/** The idle streams of one protocol, by peer id. A list stays while it is empty, until `endAll` finds it so. */
+type RestingByPeer = Map<string, Resting[]>
+
 /** All idle streams of a network, by protocol and peer. */
 export class IdleStreamPool {
   static readonly #all = new WeakMap<Network, IdleStreamPool>()
   readonly #network: Network
-  readonly #resting = new Map<string, Resting[]>()
+  readonly #resting = new Map<string, RestingByPeer>()
   #stopLooking: (() => void) | undefined
 
   private constructor (network: Network) {
@@ -28,8 +31,11 @@ export class IdleStreamPool {
   }
 
   static of (network: Network): IdleStreamPool {
-    const streams = this.#all.get(network) ?? new IdleStreamPool(network)
-    this.#all.set(network, streams)
+    let streams = this.#all.get(network)
+    if (streams == null) {
+      streams = new IdleStreamPool(network)
+      this.#all.set(network, streams)
+    }
 
     return streams
   }
@@ -38,7 +44,12 @@ export class IdleStreamPool {
   async open (peer: PeerAddresses, protocol: string, answerBytesMax: number, signal: AbortSignal): Promise<Channel> {
     const channel = await this.#network.open(peer, protocol, answerBytesMax, signal)
     void channel.remoteEnd().then(() => {
-      this.#end(channel, keyOf(protocol, peer))
+      const byPeer = this.#resting.get(protocol)
+      const others = byPeer?.get(peer.peerId)?.filter(resting => resting.channel !== channel)
+      if (others != null) {
+        byPeer!.set(peer.peerId, others)
+      }
+      endUnlessClosed(channel)
     })
 
     return channel
@@ -46,12 +57,10 @@ export class IdleStreamPool {
 
   /** Takes the most recently used stream out of the pool. */
   take (peer: PeerAddresses, protocol: string): Channel | undefined {
-    const key = keyOf(protocol, peer)
-    const { channel } = this.#resting.get(key)?.at(-1) ?? {}
+    const channel = this.#resting.get(protocol)?.get(peer.peerId)?.pop()?.channel
     if (channel == null) {
       return undefined
     }
-    this.#remove(channel, key)
     if (channel.unread > 0) {
       channel.abort(new ProtocolError(`More was answered on ${protocol} than was asked`))
     }
@@ -64,54 +73,55 @@ export class IdleStreamPool {
    *
    * @param waiting - number of requests that wait for a stream: each takes one immediately
    */
-  rest (channel: Channel, peer: PeerAddresses, protocol: string, waiting = 0): boolean {
-    const key = keyOf(protocol, peer)
-    const resting = this.#resting.get(key) ?? []
+  rest (channel: Channel, { peerId }: PeerAddresses, protocol: string, waiting = 0): boolean {
+    const resting = this.#resting.get(protocol)?.get(peerId) ?? this.#addList(protocol, peerId)
     if (resting.length >= RESTING_MAX + waiting) {
       return false
     }
+    const { clock } = channel
     if (!channel.isEnding) {
-      const { clock } = channel
-      this.#resting.set(key, resting)
       resting.push({ channel, sinceMs: clock.nowMs() })
-      this.#stopLooking ??= clock.every(IDLE_MS, () => {
-        this.endAll(clock.nowMs() - IDLE_MS)
-      })
     }
+    this.#stopLooking ??= clock.every(IDLE_MS, () => {
+      this.endAll(clock.nowMs() - IDLE_MS)
+    })
 
     return true
   }
 
   /** Closes the streams that have been idle since `sinceMs`, or all. */
   endAll (sinceMs = Infinity): void {
-    for (const [key, resting] of this.#resting) {
-      for (const { channel } of resting.filter(resting => resting.sinceMs <= sinceMs)) {
-        this.#end(channel, key)
+    for (const [protocol, byPeer] of this.#resting) {
+      for (const [peerId, resting] of byPeer) {
+        const staying = resting.filter(one => one.sinceMs > sinceMs)
+        if (staying.length > 0) {
+          byPeer.set(peerId, staying)
+        } else {
+          byPeer.delete(peerId)
+        }
+        resting.filter(one => one.sinceMs <= sinceMs).forEach(({ channel }) => endUnlessClosed(channel))
       }
-    }
-  }
-
-  #end (channel: Channel, key: string): void {
-    this.#remove(channel, key)
-    if (!channel.isClosed) {
-      void channel.end()
-    }
-  }
-
-  #remove (channel: Channel, key: string): void {
-    const left = this.#resting.get(key)?.filter(resting => resting.channel !== channel) ?? []
-    if (left.length > 0) {
-      this.#resting.set(key, left)
-    } else {
-      this.#resting.delete(key)
+      if (byPeer.size === 0) {
+        this.#resting.delete(protocol)
+      }
     }
     if (this.#resting.size === 0) {
       this.#stopLooking?.()
       this.#stopLooking = undefined
     }
   }
+
+  #addList (protocol: string, peerId: string): Resting[] {
+    const resting: Resting[] = []
+    const byPeer = this.#resting.get(protocol) ?? new Map<string, Resting[]>()
+    this.#resting.set(protocol, byPeer.set(peerId, resting))
+
+    return resting
+  }
 }
 
-function keyOf (protocol: string, { peerId }: PeerAddresses): string {
-  return `${protocol} ${peerId}`
+function endUnlessClosed (channel: Channel): void {
+  if (!channel.isClosed) {
+    void channel.end()
+  }
 }

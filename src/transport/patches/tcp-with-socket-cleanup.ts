@@ -3,7 +3,7 @@
  * at that moment, which would keep the process alive. It also closes those on which nothing arrives.
  */
 import { tcp } from '@libp2p/tcp'
-import { AnySignal } from '../../base/abort.js'
+import { Cancellation } from '../../base/abort.js'
 import { systemClock } from '../../base/clock.js'
 import { SilenceWatch } from '../silence-watch.js'
 import { withPrivateMembers } from './private-members.js'
@@ -16,6 +16,8 @@ export const DIAL_SILENCE_MS = 3_000
 const INBOUND_SILENCE_MS = 5_000
 /** how long a connected peer may be silent, in ms: it sends heartbeats, or is pinged every ten seconds */
 const CONNECTED_SILENCE_MS = 20_000
+/** `SilenceWatch` closes a silent socket much earlier, and Node.js would restart these timers for every message. */
+const WITHOUT_SOCKET_TIMERS = { inboundSocketInactivityTimeout: 0, outboundSocketInactivityTimeout: 0 }
 
 export type MakeTransport = NonNullable<Libp2pOptions['transports']>[number]
 
@@ -26,7 +28,7 @@ interface SocketConnection {
 
 export function tcpWithSocketCleanup (): MakeTransport {
   return components => {
-    const transport: Transport = tcp()(components)
+    const transport: Transport = tcp(WITHOUT_SOCKET_TIMERS)(components)
     const sockets = new Set<Socket>()
     const silence = new SilenceWatch(systemClock)
     const watched = async <T>(
@@ -69,7 +71,7 @@ export function tcpWithSocketCleanup (): MakeTransport {
       transport,
       {
         dial: async (address, options) => {
-          const limit = new AnySignal(options.signal)
+          const limit = new Cancellation(options.signal)
           const unwatch = silence.add({
             bytesRead: () => 0,
             limitMs: () => DIAL_SILENCE_MS,

@@ -10,6 +10,7 @@ import { WriteRates } from '../../../src/console-page/worker/write-rates.js'
 import { failureOf } from '../../cluster/eventually.js'
 import { ManualClock } from '../../manual-clock.js'
 import { GROUP } from '../../../src/features/groups/protocol/calls.js'
+import { abortSignalOf } from '../../../src/base/abort.js'
 import type { NodeConnector } from '../../../src/api/surface.js'
 import type { Overview } from '../../../src/console-page/worker/overview.js'
 import type { NodeStatus, ShardStatus } from '../../../src/protocols/admin/service.js'
@@ -148,7 +149,7 @@ describe("the console's worker", () => {
           metrics: async () => series(5_000, { catenary_capacity_bytes: [9] }),
           watch: async ({ peerId }, { waitMs }, signal) => {
             mostOpen = Math.max(mostOpen, open.add(peerId).size)
-            await clock.delay(Math.min(waitMs, 1_000) + 1, signal)
+            await clock.delay(Math.min(waitMs, 1_000) + 1, abortSignalOf(signal))
             const shard = {
               stream: 's',
               name: 'orders',

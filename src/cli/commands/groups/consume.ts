@@ -1,4 +1,4 @@
-import { AnySignal, onAbort, unlessAborted } from '../../../base/abort.js'
+import { Cancellation, onAbort, unlessAborted } from '../../../base/abort.js'
 import { systemClock } from '../../../base/clock.js'
 import { ClosedError } from '../../../base/errors.js'
 import { numberOption, textOption } from '../../syntax/arguments.js'
@@ -96,7 +96,7 @@ async function consume (
   output: Output
 ): Promise<void> {
   const { interrupt } = terminal
-  const enough = new AnySignal(interrupt)
+  const enough = new Cancellation(interrupt)
   const { signal } = enough
   const stream = await client.openStream(name, { signal })
   const lineOf = lineMaker(stream, format, output)

@@ -2,7 +2,7 @@
  * Sends requests to an S3 server. It applies time limits, retries failed requests, limits the size of answers, and adds
  * advice for the operator to errors.
  */
-import { AnySignal, unlessAborted } from '../../../base/abort.js'
+import { Cancellation, unlessAborted } from '../../../base/abort.js'
 import { retry } from '../../../base/retry.js'
 import { ArchiveUnavailableError } from '../../../base/errors.js'
 import { concat, toText } from '../../../chain/index.js'
@@ -136,7 +136,7 @@ export class BucketClient {
 
   async #attempt ({ method, url, headers, body, range, into, bytesMax, signal }: BucketRequest): Promise<BucketAnswer> {
     signal?.throwIfAborted()
-    const stop = new AnySignal(signal)
+    const stop = new Cancellation(signal)
     let disarm = (): void => {}
     const noteProgress = (): void => {
       disarm()

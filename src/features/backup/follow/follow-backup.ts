@@ -1,4 +1,4 @@
-import { AnySignal } from '../../../base/abort.js'
+import { Cancellation } from '../../../base/abort.js'
 import { systemClock } from '../../../base/clock.js'
 import {
   CatenaryError,
@@ -112,7 +112,7 @@ class StandbyLoop {
 
   async repeat (): Promise<void> {
     const { everyMs, onStatus } = this.#options
-    const stop = new AnySignal(this.#options.signal, this.#options.finish, this.#client.context.calls.closed)
+    const stop = new Cancellation(this.#options.signal, this.#options.finish, this.#client.context.calls.closed)
     const { signal } = stop
     const budget = new PauseBudget()
     let refusals = 0
@@ -170,7 +170,7 @@ class StandbyLoop {
 
   async #run (signal: AbortSignal): Promise<StandbyRun> {
     this.#standby ??= await this.#open(signal)
-    const stop = new AnySignal(signal, this.#lock!.lost)
+    const stop = new Cancellation(signal, this.#lock!.lost)
     try {
       return await this.#standby.run(stop.signal)
     } finally {

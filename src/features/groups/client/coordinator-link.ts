@@ -1,5 +1,5 @@
 /** Exchanges messages between a member and its group's coordinator, whichever node that is. */
-import { AnySignal } from '../../../base/abort.js'
+import { Cancellation } from '../../../base/abort.js'
 import { withDeadline } from '../../../base/deadline.js'
 import { DeadlineError, UnreachableError } from '../../../base/errors.js'
 import { joined, without } from '../../../chain/heights.js'
@@ -78,7 +78,7 @@ export class CoordinatorLink {
   readonly #options: CoordinatorLinkOptions
   readonly #session: string
   /** aborts the subscription to the current coordinator */
-  #coordinator: AnySignal | undefined
+  #coordinator: Cancellation | undefined
   /** sends a message to the coordinator while the subscription is open */
   #post: ((said: SubscriberMessage) => void) | undefined
   /** The callbacks that wait for answers, by message id. They get undefined if the subscription ends first. */
@@ -118,7 +118,7 @@ export class CoordinatorLink {
     const { context: { connector, router, options, stream }, member, left } = this.#options
     const attempts = new Attempts(options)
     const follow = async ({ peer }: Master): Promise<void> => {
-      const subscription = new AnySignal(left)
+      const subscription = new Cancellation(left)
       this.#coordinator = subscription
       const askedMs = options.clock.nowMs()
       const before = new Before(member.parts(), settling())

@@ -22,7 +22,7 @@ import {
 } from '../../../chain/index.js'
 import { PRODUCERS_AHEAD } from '../../../chain/producer.js'
 import PQueue from 'p-queue'
-import { AnySignal, unlessAborted } from '../../../base/abort.js'
+import { Cancellation, unlessAborted } from '../../../base/abort.js'
 import { warn } from '../../../base/warn.js'
 import {
   CompactedError,
@@ -214,7 +214,7 @@ export class DeadLetters {
           )
         }
       })
-      const either = new AnySignal(signal, this.#woken.signal)
+      const either = new Cancellation(signal, this.#woken.signal)
       await clock.delay(LOOK_EVERY_MS, either.signal)
       either.release()
     }

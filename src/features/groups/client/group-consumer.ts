@@ -1,4 +1,4 @@
-import { AnySignal } from '../../../base/abort.js'
+import { Cancellation } from '../../../base/abort.js'
 import { withDeadline } from '../../../base/deadline.js'
 import { ClosedError, DeadlineError } from '../../../base/errors.js'
 import { callback, text, whole } from '../../../base/options.js'
@@ -47,7 +47,7 @@ interface Fetching {
 /** A running call of `consume`, `consumeBatch` or `deliveries`. */
 interface Consuming {
   /** aborts when the call must stop taking blocks */
-  readonly stopping: AnySignal
+  readonly stopping: Cancellation
   /** set once the call has joined the group */
   member?: Supply
   /** returns true while the caller's code is working on blocks */
@@ -81,7 +81,7 @@ export abstract class GroupConsumer<T = unknown> {
   deliveries (options?: ConsumeOptions): AsyncGenerator<Delivery<T>, void, undefined> {
     const checked = CONSUME_OPTIONS.of(options)
 
-    return this.#context.calls.iterate(checked.signal, signal => this.#deliver(checked, signal))
+    return this.#context.calls.iterate(checked.signal, ({ signal }) => this.#deliver(checked, signal))
   }
 
   /**
@@ -254,7 +254,7 @@ export abstract class GroupConsumer<T = unknown> {
 
   /** Runs `work` as a member, until the plan's signal aborts or `close` is called. */
   async #runHandlers (how: MemberPlan, work: (member: Supply) => Promise<void>): Promise<void> {
-    const call: Consuming = { stopping: new AnySignal(how.signal), isBusy: () => this.#consuming.has(call) }
+    const call: Consuming = { stopping: new Cancellation(how.signal), isBusy: () => this.#consuming.has(call) }
     this.#consuming.add(call)
     try {
       await runAsMember(this.#membership, this.#context.calls, { ...how, signal: call.stopping.signal }, member => {
@@ -302,7 +302,7 @@ export abstract class GroupConsumer<T = unknown> {
     // group or the client.
     const members = this.#context.calls.iterate(
       undefined,
-      signal => iterateAsMember(this.#membership, how, signal, () => false)
+      ({ signal }) => iterateAsMember(this.#membership, how, signal, () => false)
     )
     let joined: Supply | undefined
     const end = async (): Promise<void> => {
@@ -327,7 +327,7 @@ export abstract class GroupConsumer<T = unknown> {
   }
 
   async *#deliver (how: MemberPlan, signal: AbortSignal): AsyncGenerator<Delivery<T>, void, undefined> {
-    const stopping = new AnySignal(signal)
+    const stopping = new Cancellation(signal)
     const isClosed = (): boolean => stopping.signal.aborted && !signal.aborted
     const isStopped = (): boolean => how.signal?.aborted === true || this.#context.calls.closing.aborted || isClosed()
     let delivery: Delivery | undefined

@@ -6,7 +6,7 @@
  * that list regularly, and computes from it which other partitions it serves. The consumers needn't agree: if two of
  * them serve the same partition for a while, the leases still give each block to only one of them.
  */
-import { AnySignal, onAbort, unlessAborted } from '../../../base/abort.js'
+import { Cancellation, onAbort, unlessAborted } from '../../../base/abort.js'
 import { nextTurn } from '../../../base/clock.js'
 import { pause, withDeadline } from '../../../base/deadline.js'
 import { ClosedError, DeadlineError } from '../../../base/errors.js'
@@ -56,7 +56,7 @@ export interface MemberPoolOptions {
 /** The membership in one partition. */
 interface Seat {
   /** aborts when the member in this partition accepts no more blocks */
-  readonly serving: AnySignal
+  readonly serving: Cancellation
   readonly membership: GroupMembership
   readonly joining: Promise<void>
   member?: Member
@@ -67,7 +67,7 @@ export class MemberPool implements Supply {
   readonly #options: MemberPoolOptions
   readonly #clock: Clock
   readonly #session: string
-  readonly #ending: AnySignal
+  readonly #ending: Cancellation
   readonly #seats = new Map<number, Seat>()
   /** the members that accept blocks */
   readonly #serving = new Set<Member>()
@@ -99,7 +99,7 @@ export class MemberPool implements Supply {
     this.#clock = options.partitions.context.options.clock
     this.#session = this.#clock.randomHex(16).slice(SESSION_SUFFIX.length) + SESSION_SUFFIX
     this.#takenMs = this.#clock.nowMs()
-    this.#ending = new AnySignal(signal)
+    this.#ending = new Cancellation(signal)
     onAbort(this.#ending.signal, () => {
       this.#notify()
     })
@@ -336,7 +336,7 @@ export class MemberPool implements Supply {
 
   #join (partition: number): Seat {
     const { how, membershipOf, partitions } = this.#options
-    const serving = new AnySignal(this.#ending.signal)
+    const serving = new Cancellation(this.#ending.signal)
     const membership = membershipOf(partition)
     const onChange = (member: Member): void => {
       if (this.#serving.has(member)) {

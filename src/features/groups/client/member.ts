@@ -1,5 +1,5 @@
 /** A member of a group: receives leases, reads the leased blocks, and delivers them to handlers. */
-import { AnySignal, unlessAborted } from '../../../base/abort.js'
+import { Cancellation, unlessAborted } from '../../../base/abort.js'
 import { pause } from '../../../base/deadline.js'
 import { ClosedError } from '../../../base/errors.js'
 import { joined } from '../../../chain/heights.js'
@@ -110,7 +110,7 @@ export class Member implements Holder {
   readonly #link: CoordinatorLink
   readonly #settlements: Settlements
   /** aborts when no more blocks are accepted; delivered ones may still be settled */
-  readonly #ending: AnySignal
+  readonly #ending: Cancellation
   /**
    * Aborts all communication. It must not abort before the member has reported that it leaves, because the coordinator
    * takes a subscription that just ends for a crash.
@@ -177,7 +177,7 @@ export class Member implements Holder {
         )
       }
     })
-    this.#ending = new AnySignal(signal)
+    this.#ending = new Cancellation(signal)
     const fail = (err: unknown): void => {
       if (!this.#ending.signal.aborted) {
         this.#ending.abort(err as Error)
@@ -521,7 +521,7 @@ export class Member implements Holder {
     this.#news ??= Promise.withResolvers()
     const news = this.#news
     const disarm = untilMs === Infinity ? () => {} : clock.after(untilMs - clock.nowMs(), news.resolve)
-    const either = new AnySignal(this.#ending.signal, signal)
+    const either = new Cancellation(this.#ending.signal, signal)
     try {
       await unlessAborted(news.promise, either.signal)
     } finally {

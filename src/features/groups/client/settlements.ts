@@ -1,5 +1,5 @@
 /** Settles a member's leases: collects settlements, and reports each once to the group's coordinator. */
-import { AnySignal } from '../../../base/abort.js'
+import { Cancellation } from '../../../base/abort.js'
 import { ClosedError } from '../../../base/errors.js'
 import { countOf, isIn, joined } from '../../../chain/heights.js'
 import { isRetryableForKnownStream } from '../../../client/routing/attempts.js'
@@ -53,7 +53,7 @@ export class Settlements {
   #settling: Settling[] = []
   /** settlements in the current report */
   #sending: readonly Settling[] = []
-  #reporting: AnySignal | undefined
+  #reporting: Cancellation | undefined
   /** true once the member is leaving the group. `leave` then reports all remaining settlements */
   #isLeaving = false
   /** when the last report was sent to the coordinator */
@@ -149,7 +149,7 @@ export class Settlements {
     const settling = this.#nextSettling()
     this.#sending = settling
     this.#reportedMs = clock.nowMs()
-    const limit = new AnySignal(clock.timeout(deadlineMs), closed)
+    const limit = new Cancellation(clock.timeout(deadlineMs), closed)
     this.#reporting = limit
     this.#report(settling, limit.signal).catch((err: unknown) => {
       // The report has failed, so its blocks are given back, and other members can get them. A member that is leaving

@@ -1,5 +1,5 @@
 /** Reads the values of one key for one response. Its positions are heights after values of that key. */
-import { AnySignal } from '../../../base/abort.js'
+import { Cancellation } from '../../../base/abort.js'
 import { DELAY_MS_MAX } from '../../../base/clock.js'
 import { ClosedError, TrimmedError } from '../../../base/errors.js'
 import { isTombstone } from '../../../chain/index.js'
@@ -117,7 +117,7 @@ export class KeyReader {
    */
   async *#live ({ state: first, partitionEnd }: LivingKey, waiting: AbortSignal): AsyncGenerator<Delivery, KeyState> {
     const { pages, read, clock } = this.#options
-    const stopping = new AnySignal(waiting)
+    const stopping = new Cancellation(waiting)
     const checkMs = read.isErased(first.height) ? ERASED_CHECK_MS : msUntilCheck(first, clock.nowMicros() / 1000)
     const disarm = checkMs === Infinity ? undefined : clock.after(checkMs, () => stopping.abort(CHECK_DUE))
     let state = first

@@ -1,4 +1,4 @@
-import { AnySignal } from '../../../base/abort.js'
+import { Cancellation } from '../../../base/abort.js'
 import { ClosedError } from '../../../base/errors.js'
 import type { Clock } from '../../../base/clock.js'
 
@@ -19,7 +19,7 @@ export async function longPoll (
   signal: AbortSignal,
   wait: (waiting: AbortSignal) => Promise<boolean>
 ): Promise<boolean> {
-  const waiting = new AnySignal(signal)
+  const waiting = new Cancellation(signal)
   const disarm = clock.after(LONG_POLL_MS, () => waiting.abort(WAITED))
   try {
     if (await wait(waiting.signal)) {

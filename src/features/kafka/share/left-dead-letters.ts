@@ -3,7 +3,7 @@
  * measures the group's lag notices them, so there is no timer and no search for them.
  */
 import PQueue from 'p-queue'
-import { AnySignal } from '../../../base/abort.js'
+import { Cancellation } from '../../../base/abort.js'
 import { withDeadline } from '../../../base/deadline.js'
 import { DeadlineError } from '../../../base/errors.js'
 import { SHARE_PREFIX } from '../../../chain/share-prefix.js'
@@ -79,7 +79,7 @@ export class LeftDeadLetters {
   async #flush ({ name, stream, source: id }: UnattendedGroup, timeoutMs: number): Promise<void> {
     const { catalogStream, client, clock } = this.#runtime
     const group = name.slice(SHARE_PREFIX.length)
-    const ended = new AnySignal(this.#stopped.signal)
+    const ended = new Cancellation(this.#stopped.signal)
     const { signal } = ended
     const late = (): Error => new DeadlineError(`Copying takes over ${timeoutMs} ms`)
     try {

@@ -4,7 +4,7 @@
  * dropped.
  */
 import PQueue from 'p-queue'
-import { AnySignal } from '../../../base/abort.js'
+import { Cancellation } from '../../../base/abort.js'
 import { BusyError } from '../../../base/errors.js'
 import { SingleFlight } from '../../../base/single-flight.js'
 import { countOf } from '../../../chain/heights.js'
@@ -50,7 +50,7 @@ interface Copying {
   /** differs if the target or the form of the copies does */
   readonly key: string
   readonly letters: DeadLetters
-  readonly end: AnySignal
+  readonly end: Cancellation
 }
 
 export class ShareDeadLetters {
@@ -179,7 +179,7 @@ export class ShareDeadLetters {
         isHidden: height => height < (catalog.byStream(source.id)?.kafkaStart ?? 0),
         admit: async (copies, signal) => await this.#chargeAuthor(target, copies, signal)
       }, this.#signal)
-      this.#copying = { key, letters, end: new AnySignal(this.#signal) }
+      this.#copying = { key, letters, end: new Cancellation(this.#signal) }
       void this.#orWarn(letters.keepCopying(this.#copying.end.signal))
     }
   }

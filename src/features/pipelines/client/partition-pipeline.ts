@@ -6,7 +6,7 @@
  * duplicates, whichever instance sends them. The checkpoints in the pipeline's own stream record the lowest height
  * whose result may still be missing in some partition of the target. A new instance continues from there.
  */
-import { AnySignal, unlessAborted } from '../../../base/abort.js'
+import { Cancellation, unlessAborted } from '../../../base/abort.js'
 import { pause, withDeadline } from '../../../base/deadline.js'
 import {
   DeadlineError,
@@ -221,7 +221,7 @@ class Run {
   /** the checkpoint as it was when this instance took the lock */
   readonly #noted: PipelineCheckpoint
   readonly #stopping: AbortSignal
-  readonly #ending: AnySignal
+  readonly #ending: Cancellation
   /**
    * The lanes, each of which writes to one partition of the target, by the partition's number. A lane is usually opened
    * when it gets its first block. `#findPlace` opens some lanes at the start of the run, to find the pipeline's last
@@ -238,7 +238,7 @@ class Run {
     this.#lock = lock
     this.#noted = lock.checkpoint
     this.#stopping = signal
-    this.#ending = new AnySignal(signal)
+    this.#ending = new Cancellation(signal)
   }
 
   /** @param begin - returns where this instance would begin a new pipeline */
@@ -378,7 +378,7 @@ class Run {
       this.#ending.abort(new Error('the pipeline has stopped'))
       await Promise.all([checkpointing, forwarding])
     }
-    const limit = new AnySignal(clock.timeout(DRAIN_MS), closing)
+    const limit = new Cancellation(clock.timeout(DRAIN_MS), closing)
     const last = { ...this.#place, ...erasures?.state }
     await unlessAborted(lock.write(last, { released: true, signal: limit.signal }), limit.signal).catch(
       () => {/* other instances take over when the checkpoints stop */}

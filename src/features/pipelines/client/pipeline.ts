@@ -1,7 +1,7 @@
 /**
  * A named process that transforms one stream into another: one `PartitionPipeline` for each partition of the source.
  */
-import { AnySignal } from '../../../base/abort.js'
+import { Cancellation } from '../../../base/abort.js'
 import { pause } from '../../../base/deadline.js'
 import { InvalidArgumentError, StreamNotFoundError } from '../../../base/errors.js'
 import { abortSignal, callback, flag, Options, text } from '../../../base/options.js'
@@ -119,10 +119,10 @@ export class Pipeline {
   /** @param closing - aborts when nothing more may be written */
   async #run (closing: AbortSignal): Promise<void> {
     const { signal: given } = this.#options
-    const ending = new AnySignal(given, closing)
+    const ending = new Cancellation(given, closing)
     const { signal } = ending
     const running = new Set<Promise<void>>()
-    let idle: AnySignal | undefined
+    let idle: Cancellation | undefined
     let failure: { readonly err: unknown } | undefined
     const fail = (err: unknown): void => {
       failure ??= signal.aborted ? undefined : { err }
@@ -147,7 +147,7 @@ export class Pipeline {
           )
           running.add(part)
         }
-        idle = new AnySignal(signal)
+        idle = new Cancellation(signal)
         await pause(this.#source.context.options.clock, LOOK_EVERY_MS, idle.signal).catch(() => {/* ends early */})
         idle.release()
         await this.#source.refresh(signal).catch(rethrowUnlessRetryable)

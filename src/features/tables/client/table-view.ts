@@ -1,4 +1,4 @@
-import { AnySignal } from '../../../base/abort.js'
+import { Cancellation } from '../../../base/abort.js'
 import { ClosedError } from '../../../base/errors.js'
 import { toHex } from '../../../chain/index.js'
 import { FollowedErasures } from './followed-erasures.js'
@@ -19,7 +19,7 @@ const BYTES_MARK = '\ud800'
  * erasure is due. If the view can no longer follow the stream, every use of it throws the reason.
  */
 export class TableView<T = unknown> implements Iterable<[TableKey, StreamRecord<T>]> {
-  readonly #following: AnySignal
+  readonly #following: Cancellation
   readonly #erasures: FollowedErasures
   #records = new Map<string, StreamRecord<T>>()
   /** the map that gets the changes. It differs from `#records` while the table is being loaded */
@@ -28,7 +28,7 @@ export class TableView<T = unknown> implements Iterable<[TableKey, StreamRecord<
   #failure: { readonly err: unknown } | undefined
 
   private constructor (partitions: readonly Partition[], signal: AbortSignal | undefined) {
-    this.#following = new AnySignal(signal)
+    this.#following = new Cancellation(signal)
     this.#erasures = new FollowedErasures(partitions)
   }
 

@@ -2,7 +2,7 @@
  * Turns the records of a table's partitions into changes. If records that the caller has received are trimmed or lost,
  * the caller's copy of the table may be wrong, so the watch yields `reset` and starts again.
  */
-import { AnySignal } from '../../../base/abort.js'
+import { Cancellation } from '../../../base/abort.js'
 import { pause } from '../../../base/deadline.js'
 import {
   CatenaryError,
@@ -153,7 +153,7 @@ export class TableWatch {
   /** @throws {TrimmedError} if the position to read is trimmed, or if a record is trimmed after it was yielded */
   async *#read (outer: AbortSignal): AsyncGenerator<TableChange, void, undefined> {
     const { prefix, schema } = this.#options
-    const limit = new AnySignal(outer)
+    const limit = new Cancellation(outer)
     try {
       const readings = await Promise.all(this.#cursors.map(async cursor => await this.#open(cursor, limit.signal)))
       const loading = new Set(readings.filter(({ cursor, end }) => end > (cursor.height ?? 0)))

@@ -290,7 +290,7 @@ export class Table<T = unknown, In = InputOf<T>> {
       await this.#afterWrites(signal, async () => {})
       return await partitions.heightsOf(from, { allowTrimmed: true, signal })
     }
-    const changes = this.#context.calls.iterate(signal, async function* (signal) {
+    const changes = this.#context.calls.iterate(signal, async function* ({ signal }) {
       yield* watch.changes(await begin(signal), from !== 'end', signal)
     })
 

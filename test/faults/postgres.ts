@@ -15,11 +15,33 @@ interface User {
   readonly gid?: number
 }
 
+export interface PostgresInstallation {
+  /** the directory of its programs */
+  readonly bin: string
+  /** it refuses to run as root */
+  readonly user: User
+}
+
+/** Returns undefined where PostgreSQL isn't installed as Debian does. */
+export async function findPostgres (): Promise<PostgresInstallation | undefined> {
+  let version: string | undefined
+  try {
+    version = readdirSync(DEBIAN).sort().at(-1)
+  } catch {
+    return undefined
+  }
+  const id = async (what: string): Promise<number> => Number((await run('id', [what, 'postgres'])).stdout)
+
+  return {
+    bin: join(DEBIAN, version!, 'bin'),
+    user: process.getuid?.() === 0 ? { uid: await id('-u'), gid: await id('-g') } : {}
+  }
+}
+
 /** A PostgreSQL server with a database of its own, which listens only on a socket in its directory. */
 export class Postgres {
   readonly #bin: string
   readonly #dir = mkdtempSync(join(tmpdir(), 'catenary-postgres-'))
-  /** it refuses to run as root */
   readonly #user: User
   #server: ChildProcess | undefined
 
@@ -30,17 +52,11 @@ export class Postgres {
 
   /** undefined where it isn't installed as Debian does */
   static async start (): Promise<Postgres | undefined> {
-    let version: string | undefined
-    try {
-      version = readdirSync(DEBIAN).sort().at(-1)
-    } catch {
+    const installation = await findPostgres()
+    if (installation == null) {
       return undefined
     }
-    const id = async (what: string): Promise<number> => Number((await run('id', [what, 'postgres'])).stdout)
-    const postgres = new Postgres(
-      join(DEBIAN, version!, 'bin'),
-      process.getuid?.() === 0 ? { uid: await id('-u'), gid: await id('-g') } : {}
-    )
+    const postgres = new Postgres(installation.bin, installation.user)
     await postgres.#start()
 
     return postgres

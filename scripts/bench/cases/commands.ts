@@ -1,10 +1,12 @@
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { Postgres } from '../../../test/faults/postgres.js'
+import { findPostgres, Postgres } from '../../../test/faults/postgres.js'
 import { npmPackage } from '../../checks/kafka-logins/programs.js'
 import { withBuilds } from '../harness/builds.js'
 import { inRounds } from '../harness/rounds.js'
 import { OrderedProcess } from '../load/ordered-process.js'
+import { ReplicatedPostgres } from '../peers/replicated-postgres.js'
+import type { PostgresInstallation } from '../../../test/faults/postgres.js'
 import type { StopLater } from '../harness/builds.js'
 import type { BenchCase, BenchContext } from '../harness/case.js'
 import type { CommandOrder, CommandOrders, CommandTarget } from '../load/command-worker.js'
@@ -12,6 +14,7 @@ import type { CommandOrder, CommandOrders, CommandTarget } from '../load/command
 const WORKER = new URL('../load/command-worker.js', import.meta.url)
 const EMMETT_VERSION = '0.42.0'
 const EMMETT = `Emmett ${EMMETT_VERSION} on PostgreSQL`
+const REPLICATED_EMMETT = `Emmett ${EMMETT_VERSION} on replicated PostgreSQL`
 const PROCESSES = 4
 
 interface CommandLoad extends Omit<CommandOrder, 'seconds'> {
@@ -49,7 +52,8 @@ type Service = ReadonlyArray<OrderedProcess<CommandOrders>>
 
 export const commands: BenchCase = {
   name: 'commands',
-  summary: "an event store's commands, next to Emmett on PostgreSQL, which it installs with npm",
+  summary:
+    "an event store's commands, next to Emmett on a single and on a replicated PostgreSQL. It installs Emmett with npm",
   onlyByName: true,
 
   async run (context) {
@@ -59,10 +63,13 @@ export const commands: BenchCase = {
       for (const { subject, target, execArgv } of builds) {
         services.set(subject, await startService(target, execArgv, stopLater))
       }
-      const emmett = roundTripMs > 0 ? undefined : await startEmmett(stopLater)
-      if (emmett != null) {
-        services.set(EMMETT, emmett)
-        report.note('PostgreSQL has its defaults, one copy and a Unix socket. Catenary has three copies and TLS')
+      const installation = roundTripMs > 0 ? undefined : await findPostgres()
+      if (installation != null) {
+        const [single, replicated] = await startPostgres(installation, stopLater)
+        services.set(EMMETT, await startEmmett(single, stopLater))
+        services.set(REPLICATED_EMMETT, await startEmmett(replicated, stopLater))
+        report.note('The single PostgreSQL has its defaults, one copy and a Unix socket')
+        report.note('The replicated one has three copies, of which two sync each commit, and TLS, as Catenary has')
       } else if (roundTripMs > 0) {
         report.note(`Each round trip takes ${roundTripMs} ms. Emmett is left out, because it can't be delayed`)
       } else {
@@ -79,7 +86,7 @@ async function measureCommands (
   services: ReadonlyMap<string, Service>
 ): Promise<void> {
   const turns = LOADS.flatMap(load => [...services.keys()].map(subject => ({ load, subject })))
-    .filter(({ load, subject }) => load.kind !== 'ifNone' || subject !== EMMETT)
+    .filter(({ load, subject }) => load.kind !== 'ifNone' || ![EMMETT, REPLICATED_EMMETT].includes(subject))
   // The warm-up is long, because code that runs once for 64 commands is compiled late.
   const rounds = { runs, seconds, warmUpSeconds: 2 * seconds }
   const rates = await inRounds(turns, rounds, async ({ load, subject }, seconds) => {
@@ -96,16 +103,17 @@ async function measureCommands (
   }
 }
 
-async function startEmmett (stopLater: StopLater): Promise<Service | undefined> {
-  const postgres = await Postgres.start()
-  if (postgres == null) {
-    return undefined
-  }
-  stopLater(postgres)
+/** Returns the connection strings of a single server, and of a replicated one. */
+async function startPostgres (installation: PostgresInstallation, stopLater: StopLater): Promise<[string, string]> {
+  const { PGHOST, PGUSER, PGDATABASE } = stopLater((await Postgres.start())!).env
+  const replicated = stopLater(await ReplicatedPostgres.start(installation))
+
+  return [`postgresql://${PGUSER}@${encodeURIComponent(PGHOST!)}/${PGDATABASE}`, replicated.connectionString]
+}
+
+async function startEmmett (connectionString: string, stopLater: StopLater): Promise<Service> {
   const folder = npmPackage('@event-driven-io/emmett-postgresql', EMMETT_VERSION)
   const module = pathToFileURL(join(folder, 'dist/index.js')).href
-  const { PGHOST, PGUSER, PGDATABASE } = postgres.env
-  const connectionString = `postgresql://${PGUSER}@${encodeURIComponent(PGHOST!)}/${PGDATABASE}`
 
   return await startService({ kind: 'emmett', module, connectionString }, [], stopLater)
 }

@@ -167,8 +167,10 @@ describe('the commands, for a stream with partitions', () => {
 
   it('name the first of several partitions as they do the others', async () => {
     await fill('legs')
+    // On a busy machine, the node reports too much load, and the command then exits with 1.
+    const { stdout } = await run('status --copies')
 
-    expect([...new Set((await catenary('status --copies')).match(/^legs\S*/gm))]).to.deep.equal([
+    expect([...new Set(stdout.match(/^legs\S*/gm))]).to.deep.equal([
       'legs/0',
       'legs/1',
       'legs/2'

@@ -155,7 +155,8 @@ describe('keys', () => {
       const read = (): Buffer[] => files.map(file => Buffer.from(cluster.files(0).get(file)!))
       const intact = read()
       await cluster.stopNode(0)
-      cluster.writeFile(0, files[0]!, Buffer.from(intact[0]!).fill(0, intact[0]!.length - 16))
+      // The file ends with its times, which a search by key doesn't read.
+      cluster.writeFile(0, files[0]!, Buffer.from(intact[0]!).fill(0, intact[0]!.length >> 1))
       cluster.writeFile(0, files[1]!, intact[2]!)
       await cluster.startNode(0)
 

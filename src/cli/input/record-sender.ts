@@ -6,6 +6,7 @@
  */
 import { onAbort } from '../../base/abort.js'
 import { RepeatedIdsError } from '../../base/errors.js'
+import { partitionCountOf } from '../../chain/index.js'
 import { appendingOptions } from '../../client/partition.js'
 import { asStored } from '../../client/write/record-input.js'
 import type { AppendOptions, AppendResult, Stream, Writer } from '../../api/surface.js'
@@ -66,10 +67,14 @@ export class RecordSender implements Disposable {
     this.#writer?.abort()
   }
 
-  /** A failed writer only knows exactly what it has written if it has one partition, and has waited for answers. */
+  /**
+   * A failed writer only knows exactly what it has written if it has one partition, and has waited for answers. In one
+   * of several partitions, nodes also refuse a writer's records that have an id but no key.
+   */
   #suitsWriter (records: readonly SentRecord[]): boolean {
     const { tokens, ack } = this.#options
-    const isExact = this.#stream.parts.count === 1 && ack !== 'none'
+    const { parts, settings } = this.#stream
+    const isExact = parts.count === 1 && partitionCountOf(settings) === 1 && ack !== 'none'
 
     return !tokens && !this.#hasRepeats && !this.#signal.aborted && (isExact || !records.some(({ hasId }) => hasId))
   }
